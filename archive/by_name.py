@@ -23,7 +23,7 @@ from gdiv.base.files import read_record
 from gdiv.base.parallel import VARIABLES
 from gdiv.catalog import Glacier
 from gdiv.command.stake_report import TABLE
-from gdiv.scenes.stac.assets import SCL_SNOW
+from gdiv.scenes.sensors import CLASSES
 from gdiv.study.by_name import open_glacier
 from gdiv.study.stored.cluster import environment
 
@@ -147,7 +147,7 @@ def _write_classes(scene: Path, target: Path, cloudy: float) -> None:
         blue = file.read(file.descriptions.index("B02") + 1 if file.count > 1 else 1)[::2, ::2]
         position = {"crs": file.crs, "transform": file.transform @ rasterio.Affine.scale(2)}
     is_cloud = blue >= np.quantile(blue[blue > 0], 1 - cloudy)
-    classes = np.select([is_cloud, blue > 0], [CLOUD, SCL_SNOW]).astype(np.uint8)
+    classes = np.select([is_cloud, blue > 0], [CLOUD, CLASSES["scl"].snow]).astype(np.uint8)
     height, width = classes.shape
     options = {"count": 1, "dtype": "uint8", "nodata": 0, "compress": "deflate"}
     with rasterio.open(target, "w", "COG", width, height, **position, **options) as file:

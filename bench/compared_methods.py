@@ -18,7 +18,7 @@ from gdiv.pixels.arrays import Flow, Image
 from gdiv.pixels.contrast import local_contrast, merge_bands
 from gdiv.pixels.matching import to_bytes
 from gdiv.pixels.statistics import NORMAL_CONSISTENCY
-from gdiv.scenes.local.own_data import restore_order, standardise_cube
+from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.stack.pairing import SEASON
 
 __all__ = ["METHODS", "Method", "annual_pairs"]

@@ -9,8 +9,7 @@ from kept_results import kept_map
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier
-from gdiv.scenes.judging.pixels import judge_appearance, sample_glacier
-from gdiv.scenes.judging.verdicts import COARSENING
+from gdiv.scenes.clearest import judge_appearance, sample_glacier
 from gdiv.stack.pairing import choose_pairs
 from gdiv.validation.real_data.sets import fetch_stack
 
@@ -33,12 +32,10 @@ def stack_of(cube: xr.Dataset) -> xr.Dataset:
 
 def clear_scenes(cube: xr.Dataset) -> list[bool]:
     """Apply a study's test for snow, cloud and shadow to the scenes of one band."""
-    coarse = cube.thin(y=COARSENING, x=COARSENING)
-    samples = [sample_glacier(each, coarse.glacier.values) for each in coarse.reflectance.values]
-    judged = judge_appearance(samples, coarse.time.dt.dayofyear.values.tolist())
-    if judged is None:  # a study keeps the scenes that it cannot judge
-        return [True] * len(samples)
-    return [each.clear >= Glacier.model_fields["min_clear"].default for each in judged]
+    samples = sample_glacier(cube.reflectance, cube.glacier.values)
+    clear = judge_appearance(samples, cube.time.dt.dayofyear.values.tolist()).clear
+    # A study keeps the scenes that it cannot judge.
+    return list(~(clear < Glacier.model_fields["min_clear"].default))
 
 
 def years_of(cube: xr.Dataset) -> np.ndarray:

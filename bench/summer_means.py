@@ -16,7 +16,7 @@ from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import WINDOW
 from gdiv.pixels.contrast import Neighbourhoods
 from gdiv.pixels.matching import warp_back
-from gdiv.scenes.local.own_data import restore_order, standardise_cube
+from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.stack.preparation import register_scenes
 from gdiv.stack.product import describe_problem
 from gdiv.stack.scenes import Scenes

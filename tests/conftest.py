@@ -14,15 +14,14 @@ from places import ROOT, file_source
 from real_sets import need_set
 from texture_pairs import make_clean_pairs
 
-from gdiv.base import files
 from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.command.entry import COLLECTIONS
-from gdiv.scenes import downloads, outlines, regridding
-from gdiv.scenes.cube import load_cube
-from gdiv.scenes.grid import grid_of_items, study_grid
+from gdiv.scenes import archive, downloads, fetch, outlines, rasters
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.clearest import load_cube
+from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
-from gdiv.scenes.stac import archive, readers
 from gdiv.twin.scenes import render_twin
 
 # pytest-socket stops this process from using the network; these stop GDAL and the kernels.
@@ -201,18 +200,17 @@ def small_world(tmp_path, use_catalog, short_waits):
 def short_waits(monkeypatch, request):
     """Shorten the waits between attempts; tests of slow responses also have a short timeout."""
     seconds = 1 if "slow" in request.node.name else 30
-    monkeypatch.setattr(archive, "BACKOFF", 0)
-    monkeypatch.setattr(files, "PAUSE", 0)
+    monkeypatch.setattr(archive, "RETRY", archive.RETRY.new(backoff_factor=0))
+    monkeypatch.setattr(fetch, "PAUSES", (0, 0))
     monkeypatch.setattr(downloads, "BACKOFF", 0)
-    monkeypatch.setitem(regridding.REMOTE, "GDAL_HTTP_RETRY_DELAY", "0.01")
     monkeypatch.setattr(archive, "TIMEOUT", seconds)
     options = {
         "GDAL_HTTP_MAX_RETRY": "1",
         "GDAL_HTTP_RETRY_DELAY": "0.05",
         "GDAL_HTTP_TIMEOUT": str(seconds),
     }
-    environment = readers.GDAL_ENVIRONMENT.updated(always=options)
-    monkeypatch.setattr(readers, "GDAL_ENVIRONMENT", environment)
+    for key, value in options.items():
+        monkeypatch.setitem(rasters.REMOTE_OPTIONS, key, value)
 
 
 @pytest.fixture(scope="session")

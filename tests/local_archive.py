@@ -5,10 +5,8 @@ import json
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes import cube
-from gdiv.scenes.fetching.archive_stack import ArchiveStack
-from gdiv.scenes.judging import verdicts
-from gdiv.scenes.stac import archive
+from gdiv.scenes import archive, clearest
+from gdiv.scenes.archive_stack import ArchiveStack
 
 
 def make_source(server, key="earth-search"):
@@ -19,7 +17,7 @@ def make_source(server, key="earth-search"):
 def judge(items, source, glacier, twin):
     """Judge items on the grid and with the masks of the small twin."""
     masks = twin["masks"].glacier.values, twin["masks"].stable.values
-    return verdicts.judge_scenes(items, source, glacier, twin["grid"], *masks)
+    return clearest.judge_scenes(items, source, glacier, twin["grid"], *masks)
 
 
 def judge_from(server, glacier, twin, key="earth-search", years=(2020, 2021, 2022)):
@@ -36,7 +34,7 @@ def load_lazily(server, glacier, twin, folder):
     """
     with StacServer(folder) as first:
         source, items, table = judge_from(first, glacier, twin, years=(2020, 2021))
-    return cube.load_cube(relocate(items, first, server), table, source, twin["grid"]), table
+    return clearest.load_cube(relocate(items, first, server), table, source, twin["grid"]), table
 
 
 def relocate(items, first, second):

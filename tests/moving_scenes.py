@@ -7,18 +7,18 @@ import rasterio
 import shapely
 import xarray as xr
 from affine import Affine
+from gdiv.scenes.files import reprojection
+from gdiv.scenes.local import folder_items
+from gdiv.scenes.local.folder import describe_files
+from gdiv.scenes.stac import archive, assets
+from gdiv.scenes.stac.items import RESAMPLED
 from odc.geo.geobox import GeoBox
 from places import file_source
 from rasters import write_geotiff
 
 from gdiv.catalog import Glacier
-from gdiv.scenes.files import reprojection
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.local import folder_items
-from gdiv.scenes.local.folder import describe_files
-from gdiv.scenes.stac import archive, assets
-from gdiv.scenes.stac.collections import adapt_to_items
-from gdiv.scenes.stac.items import RESAMPLED
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.item_files import adapt_to_items
 from gdiv.study.own_glacier import describe_glacier
 
 LEFT, TOP = 339000.0, 5087000.0

@@ -14,7 +14,7 @@ from rasters import write_geotiff
 from two_layers import make_cube
 
 from gdiv.catalog import built_in_catalog
-from gdiv.scenes.files.rasters import utm_code
+from gdiv.scenes.grid import choose_projection
 
 write_inventory = runpy.run_path(ROOT / "archive" / "inventory.py")["write_inventory"]
 RGI7 = "RGI2000-v7.0-G-"
@@ -40,7 +40,7 @@ SURGING = "06-00001"
 def locate(key):
     """EPSG code and corner of the scenes of a glacier."""
     _, _, lon, lat, _ = GLACIERS[key]
-    epsg = utm_code(lon, lat)
+    epsg = choose_projection(lon, lat)
     corner = gpd.GeoSeries.from_xy([lon], [lat], crs=4326).to_crs(epsg)[0]
     return epsg, round(corner.x, -2), round(corner.y, -2)
 

@@ -10,7 +10,7 @@ import pytest
 import yaml
 from places import ROOT
 
-from gdiv.scenes.files.rasters import CONDA_DRIVERS
+from gdiv.scenes.rasters import CONDA_DRIVERS
 
 sys.path.insert(0, str(ROOT / "docs"))
 import rooms

@@ -11,12 +11,12 @@ import geopandas as gpd
 import pytest
 import shapely
 import yaml
+from gdiv.scenes.judging.verdicts import screen_scenes
 
 from gdiv.base.errors import StudyError
 from gdiv.catalog import CatalogError
 from gdiv.catalog.loading import CATALOG_FILE, _validate
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.judging.verdicts import screen_scenes
+from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.outlines import read_outline
 from gdiv.study.runner.run import check_parameters, notebooks
 from gdiv.validation.stakes import read_stakes

@@ -8,8 +8,8 @@ from real_sets import need_set
 
 import gdiv
 from gdiv.catalog import load_catalog
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.local.folder_items import write_items
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.folder_items import write_items
 from gdiv.scenes.outlines import read_vector
 from gdiv.study.opening import resolve_source
 

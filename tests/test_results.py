@@ -9,11 +9,11 @@ from places import ROOT
 
 sys.path.insert(0, str(ROOT / "results"))
 import recipe_inputs
+from gdiv.scenes.fetching import stack_cube
 from recipes import RECIPES, Recipe
 from refresh import describe_state, find_changes, make
 
 from gdiv.catalog import built_in_catalog
-from gdiv.scenes.fetching import stack_cube
 from gdiv.validation.real_data import sets
 
 PUBLISHED = ROOT / "results" / "published"
@@ -21,7 +21,7 @@ SCRIPT = """
 from pathlib import Path
 import scorer
 def unused():
-    from gdiv.scenes.fetching.stack_cube import MAX_SCENES
+    from gdiv.scenes.choose import MAX_SCENES
     raise ValueError("a message")
 Path("results/published/a").write_text("1")
 """

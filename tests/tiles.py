@@ -3,12 +3,12 @@
 import numpy as np
 import pyproj
 from affine import Affine
-from rasters import write_geotiff
-
-from gdiv.catalog import load_catalog
 from gdiv.scenes.judging import metadata
 from gdiv.scenes.stac import assets
 from gdiv.scenes.stac.items import PARTS, parse_item
+from rasters import write_geotiff
+
+from gdiv.catalog import load_catalog
 
 #: Change of the texture by cubic resampling in digital numbers, for an amplitude of 800.
 TEXTURE_ERROR = 6

@@ -14,7 +14,7 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.base.files import write_json
-from gdiv.scenes.local.folder_items import write_items
+from gdiv.scenes.folder_items import write_items
 from gdiv.study import story
 from gdiv.study.runner import run
 from gdiv.study.stored.cluster import environment

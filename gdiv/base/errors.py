@@ -30,6 +30,18 @@ class FixableError(Exception):
         return [f"{type(self).__name__}: {self}"]
 
 
+class InputError(FixableError, ValueError):
+    """A file, folder, cube or argument cannot be used; the message names it and the fix."""
+
+
+class SceneError(FixableError, RuntimeError):
+    """Scenes are missing, or too few are usable."""
+
+
+class UnreachableError(SceneError):
+    """A request has failed. It ends the run, which can then resume."""
+
+
 class StudyError(FixableError, RuntimeError):
     """An unusable or incomplete workspace; the message states the problem and the fix."""
 

@@ -21,6 +21,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import datetime
+from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO, TypeAlias, TypeVar, Union
 
@@ -273,6 +274,21 @@ def under_ascii_name(path: Path) -> Iterator[Path]:
         shutil.copyfile(Path(folder, "file"), path)
 
 
+def cache_folder(*parts: str) -> Path:
+    """Create a folder in the user's cache; it is temporary if that cache is not writable."""
+    try:
+        folder = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "gdiv", *parts)
+        folder.mkdir(parents=True, exist_ok=True)
+    except (OSError, RuntimeError):
+        return _temporary_folder(*parts)
+    return folder
+
+
+@cache
+def _temporary_folder(*_parts: str) -> Path:
+    return Path(tempfile.mkdtemp())
+
+
 def retry(
     read: Callable[[], T], errors: tuple[type[Exception], ...] = (OSError, RuntimeError)
 ) -> T:
@@ -285,7 +301,7 @@ def retry(
     return read()
 
 
-def short_message(error: Exception) -> str:
+def short_message(error: BaseException) -> str:
     """Shorten an error to whole words without links, which may hold a signature or a name."""
     text = re.sub(r"\S*/\S*", "its file", _find_network_fault(error) or str(error))
     return f"{type(error).__name__}: {textwrap.shorten(text, MESSAGE_LENGTH, placeholder=' ...')}"

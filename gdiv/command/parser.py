@@ -7,7 +7,7 @@ from typing import Any
 from gdiv.base.installation import __version__
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import export
-from gdiv.scenes.fetching.stack_cube import MAX_SCENES
+from gdiv.scenes.choose import MAX_SCENES
 from gdiv.study.region.plan import CORE_HOUR, GIGABYTE_MONTH, MIN_AREA
 
 EXAMPLES = """\

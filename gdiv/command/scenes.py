@@ -4,18 +4,18 @@ import argparse
 import shlex
 from pathlib import Path
 
+from gdiv.base.errors import InputError
 from gdiv.command.notes import collecting_notes
-from gdiv.scenes.files.rasters import PairError
-from gdiv.scenes.local.folder import folder_of, read_folder
-from gdiv.scenes.local.folder_items import format_fates, format_files, write_items
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
 from gdiv.study.stored.outputs import Context, holding, list_written, save_velocity
 from gdiv.study.stored.replaced import Replaced
 
 
 def describe_folder(arguments: argparse.Namespace) -> None:
     """Describe a folder of GeoTIFFs."""
-    scenes, fates = read_folder(arguments.folder, arguments.bands)
-    folder = folder_of(Path(arguments.folder))
+    listed = Folder(Path(arguments.folder))
+    scenes, folder, fates = describe_scenes(listed, arguments.bands), listed.root, listed.fates
     print(format_files(scenes), format_fates(folder, fates), sep="\n")
     file = write_items(folder, scenes, arguments.aligned)
     print(
@@ -62,7 +62,7 @@ def compute_pair(arguments: argparse.Namespace) -> None:
         with collecting_notes() as notes:
             _compute_pair(arguments, notes)
     except MemoryError:
-        raise PairError(
+        raise InputError(
             "the images do not fit into memory; read less of them with an outline: --outline FILE"
         ) from None
 
@@ -86,7 +86,7 @@ def _compute_pair(arguments: argparse.Namespace, notes: list[str]) -> None:
     )
     size = f"{images.sizes['x']} x {images.sizes['y']} pixels"
     if min(images.reference.shape) < MIN_SIDE:
-        raise PairError(f"the images overlap by {size}; each side needs at least {MIN_SIDE}")
+        raise InputError(f"the images overlap by {size}; each side needs at least {MIN_SIDE}")
     folder = Path(arguments.output)
     with holding(folder), show_progress() as report:
         print(f"solving {size}", flush=True)

@@ -9,16 +9,15 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-import gdiv
 from gdiv.base.errors import StudyError, counted
 from gdiv.catalog.loading import services_of
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.step_reports import show_progress
+from gdiv.scenes.folder import OTHER_BAND, Folder
+from gdiv.scenes.folder_items import format_fates
+from gdiv.scenes.folder_stack import open_folder
 from gdiv.scenes.grid import grid_crs, with_crs
-from gdiv.scenes.local.folder import folder_of, read_folder
-from gdiv.scenes.local.folder_items import format_fates
-from gdiv.scenes.local.names import OTHER_BAND
 from gdiv.stack.summary import format_stack
 from gdiv.study.by_name import (
     describe_cube,
@@ -46,8 +45,9 @@ def solve_folder(arguments: argparse.Namespace) -> None:
     """Compute the velocity from all scenes of a folder."""
     scenes = Path(arguments.folder)
     with collecting_notes() as notes:
-        cube = gdiv.open_stack(
-            scenes,
+        listed = Folder(scenes)
+        cube = open_folder(
+            listed,
             outline=arguments.outline or None,
             stable=arguments.stable or None,
             unstable=arguments.unstable or None,
@@ -55,15 +55,15 @@ def solve_folder(arguments: argparse.Namespace) -> None:
             elevation=arguments.dem or None,
             margin=arguments.margin,
         )
-        _, fates = read_folder(scenes, arguments.bands.split(",")[0].strip())
-        if text := format_fates(folder_of(scenes), fates):
+        fates = listed.fates
+        if text := format_fates(listed.root, fates):
             print(text)
         left_out = [
             (name, fate.removeprefix(LEFT_OUT))
             for name, fate in fates.items()
             if fate.startswith(LEFT_OUT) and fate != OTHER_BAND
         ]
-        stakes = stake_report.find_stakes(arguments.stakes, folder_of(scenes), cube)
+        stakes = stake_report.find_stakes(arguments.stakes, listed.root, cube)
         context = Context(name=scenes.resolve().name, left_out=left_out, notes=notes)
         context = replace(context, other_map=_given_map(arguments, cube))
         with holding(Path(arguments.output)):

@@ -10,7 +10,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import counted
-from gdiv.scenes.files.locations import find_companion
+from gdiv.scenes.companions import find_companion
 from gdiv.stack.product import annual_velocity
 from gdiv.validation.stake_files import read_stake_table
 from gdiv.validation.stakes import COMPARED, STAKES, compare_with_surveys, score_stakes

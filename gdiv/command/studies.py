@@ -11,9 +11,9 @@ from gdiv.base.files import hash_parts, locked
 from gdiv.base.formats import FORMAT_KEY
 from gdiv.base.installation import checkout
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
-from gdiv.scenes.files.locations import find_companion
-from gdiv.scenes.local.folder import read_folder
-from gdiv.scenes.local.folder_items import format_fates, format_files, write_items
+from gdiv.scenes.companions import find_companion
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
 from gdiv.study.answer import state_answer
 from gdiv.study.claims import read_claims
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
@@ -117,8 +117,9 @@ def _prepare_own_scenes(arguments: argparse.Namespace) -> Path:
             f"{beside} is next to the scenes and would be used instead of {arguments.outline}; "
             f"remove one of them"
         )
-    scenes, fates = read_folder(folder, arguments.bands)
-    print(format_files(scenes), format_fates(folder, fates), sep="\n")
+    listed = Folder(folder)
+    scenes = describe_scenes(listed, arguments.bands)
+    print(format_files(scenes), format_fates(folder, listed.fates), sep="\n")
     key = key_of(folder.name)
     if key in load_catalog().glaciers:
         key += "-own"

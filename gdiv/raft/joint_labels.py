@@ -16,7 +16,7 @@ from gdiv.base.home import expand_home
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import PATCH, distance_from, local_mean
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames, find_stationary, list_pairs, plan_frames
-from gdiv.scenes.local.own_data import restore_order, standardise_cube
+from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.stack.averaging import Periods
 from gdiv.stack.one_block import Block
@@ -189,7 +189,7 @@ def label_frames(
 
     Raises
     ------
-    StackError
+    InputError
         If the cube lacks a variable, a second date or ice with data.
 
     Examples

@@ -26,7 +26,7 @@ from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.joint_tiles import Volume
 from gdiv.raft.weights import check_runnable
-from gdiv.scenes.local.own_data import restore_order
+from gdiv.scenes.own_cube import restore_order
 from gdiv.stack.assembly import UNCERTAIN, along_paths
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import fade_frame

@@ -53,7 +53,7 @@ def velocity_from_raft(
 
     Raises
     ------
-    StackError
+    InputError
         If fewer than two scenes show the ice.
     ValueError
         If `network` is no RAFT that gdiv can run.

@@ -7,6 +7,7 @@ from typing import NamedTuple
 import numpy as np
 import torch
 
+from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Flow, Mask
 from gdiv.pixels.cells import PATCH, pool
 from gdiv.raft.joint_costs import Frames
@@ -14,7 +15,6 @@ from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_tiles import Tiles
 from gdiv.raft.training import TrainConfig, Training, sequence_loss
-from gdiv.scenes.local.own_data import StackError
 
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.
@@ -59,7 +59,7 @@ class JointTraining(Training):
 
     Raises
     ------
-    StackError
+    InputError
         If all ice is too fast for the network.
 
     Examples
@@ -177,7 +177,7 @@ def choose_sample(labels: Labels, kept_costs: float = KEPT_COSTS) -> Sample:
             fastest_first = sorted(squares, reverse=True)
             ranks = np.linspace(0, len(squares) - 1, count).round().astype(int)
             return Sample([fastest_first[rank] for rank in ranks], reach, is_trusted)
-    raise StackError(
+    raise InputError(
         "all ice moves farther between its scenes than the network can see; add scenes that are "
         "closer in time, or use gdiv.velocity_from_stack"
     )

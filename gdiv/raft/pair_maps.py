@@ -10,6 +10,7 @@ import xarray as xr
 from tqdm.dask import TqdmCallback
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN
 from gdiv.catalog import Chain
 from gdiv.catalog.retired import read_stored_chain
@@ -20,11 +21,11 @@ from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
-from gdiv.scenes.files.bands import find_band
 from gdiv.scenes.grid import with_crs
-from gdiv.scenes.local.own_data import StackError, restore_order, standardise_cube
+from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.registration import register_pairs
+from gdiv.scenes.sensors import find_band
 
 #: Side of the paper's tiles, pixels.
 TILE = 256
@@ -88,7 +89,7 @@ def list_annual_pairs(scenes: xr.Dataset) -> pd.DataFrame:
     clear = np.minimum(shown[first], shown[second]) / max(shown.max(), 1)
     kept = (days >= 0.5) & (clear > 0)
     if not kept.any():
-        raise StackError("fewer than two dates show the ice; add scenes, or check the outline")
+        raise InputError("fewer than two dates show the ice; add scenes, or check the outline")
 
     def prefer(wanted: np.ndarray) -> np.ndarray:
         return kept & wanted if (kept & wanted).any() else kept

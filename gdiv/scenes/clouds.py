@@ -1,9 +1,9 @@
 """Apply the classifications of scenes: one rule for folders, archives and a user's own cube.
 
-Every kind of classification is first reduced to a *view*, with one of four codes for each pixel.
+Every kind of classification is first reduced to a *view*, with one code for each pixel.
 """
 
-from functools import cache
+from functools import cache, partial, reduce
 from typing import Any
 
 import numpy as np
@@ -13,70 +13,106 @@ import xarray as xr
 
 from gdiv.base.parallel import load_in_task
 from gdiv.scenes.masks import MIN_WATER_FRACTION
-from gdiv.scenes.stac.assets import MASK_VOID, classify
+from gdiv.scenes.sensors import CLASSES
 
-#: Codes of a view. A pixel without a classification stays visible.
-UNKNOWN, HIDDEN, CLEAR, WATER = np.arange(4, dtype=np.uint8)
-#: Clear part below which a scene is overcast. It is low, so that a bare tongue keeps
-#: a scene whose snow is classified as cloud.
+View = npt.NDArray[np.uint8]
+
+#: Codes of a view. From `BARE` on, they show the ground; `SNOW` may be bare ice too.
+UNKNOWN, HIDDEN, BARE, SHADE, SNOW, WATER = np.arange(6, dtype=np.uint8)
+
+#: Clear part below which a scene is overcast. It is low, so that a bare tongue keeps a scene whose
+#: snow is classified as cloud.
 OVERCAST = 0.1
+
 #: Scenes that a season keeps whatever their classification, which can fail on a whole ice cap.
 #: Three seasons then have more than the eight scenes that a stack needs.
 MIN_SCENES = 4
+
 #: Part of the scenes in which a pixel must be clear for its masks to count. Overcast scenes are
 #: left out before, so real cloud seldom hides one place in most.
 SELDOM = 1 / 3
+
 #: Classified scenes from which that is judged.
 ENOUGH_MASKS = 6
-View = npt.NDArray[np.uint8]
 
 
 def to_view(classes: npt.NDArray[Any], kind: str) -> View:
-    """Reduce a classification of a kind in `MASK_VOID` to a view."""
-    if classes.dtype == np.uint16:  # a table takes a tenth of the time
-        return _view_table(kind).take(classes)
-    return _reduce(classes, kind)
+    """Reduce a classification of a kind in `CLASSES`, with NaN for no data, to a view."""
+    numbers = np.where(np.isnan(classes), CLASSES[kind].void, classes).astype(np.uint16)
+    return _tabulate_views(kind).take(numbers)
 
 
 @cache
-def _view_table(kind: str) -> View:
-    return _reduce(np.arange(2**16, dtype=np.uint16), kind)
+def _tabulate_views(kind: str) -> View:
+    meaning, numbers = CLASSES[kind], np.arange(2**16)
+
+    def has(*values: int | None) -> Any:
+        known = [value for value in values if value is not None]
+        if meaning.is_bits:
+            return numbers & sum(1 << bit for bit in known) > 0
+        return np.isin(numbers, known)
+
+    is_hidden = has(*meaning.ground) if meaning.is_bits else ~has(*meaning.ground)
+    cases = {
+        UNKNOWN: numbers == meaning.void,
+        HIDDEN: is_hidden,
+        WATER: has(meaning.water),
+        SNOW: has(meaning.snow),
+        SHADE: has(meaning.shade),
+    }
+    return np.select(list(cases.values()), list(cases), BARE).astype(np.uint8)
 
 
-def _reduce(classes: npt.NDArray[Any], kind: str) -> View:
-    clear, _, water = classify(classes, kind)
-    view = np.where(clear, np.where(water, WATER, CLEAR), HIDDEN)
-    # Planet's masks have one number for cloud and for no data.
-    return view if kind == "udm2" else np.where(classes == MASK_VOID[kind], UNKNOWN, view)
+def read_views(cube: xr.Dataset) -> xr.Variable | None:
+    """Reduce the classifications of a cube, named by their kind, lazily; None without one."""
+    views = [
+        xr.apply_ufunc(
+            partial(to_view, kind=kind),
+            cube[kind].variable,
+            dask="parallelized",
+            output_dtypes=[np.uint8],
+        )
+        for kind in CLASSES
+        if kind in cube
+    ]
+    # A cube of several sensors has each scene's classes in one of its variables.
+    return reduce(lambda a, b: a.where((a != UNKNOWN) & (b != HIDDEN), b), views) if views else None
 
 
-def apply_views(images: xr.DataArray, views: xr.Variable, times: Any) -> xr.Dataset:
-    """Make ``reflectance`` without cloud, lazily, and the mask of the usual ``water``.
+def are_overcast(clear: pd.Series, ranks: pd.Series) -> pd.Series:
+    """Mark the scenes that are hidden nearly everywhere, unless they rank among a season's best."""
+    return (clear < OVERCAST) & (ranks > MIN_SCENES)
 
-    Scenes that are ``overcast`` are hidden as a whole. Pixels that most other scenes hide stay
-    visible, since bright ice is often taken for cloud. The stack gives little weight to a real one.
+
+def hide_clouds(cube: xr.Dataset) -> xr.Dataset:
+    """Replace the classifications of a cube by gaps in its ``reflectance``, and by ``water``.
+
+    Only the classifications are read now. Scenes that are ``overcast`` are hidden as a whole.
+    Pixels that most other scenes hide stay visible, since bright ice is often taken for cloud; the
+    stack gives little weight to a real one.
     """
-    overcast = _find_overcast(views, pd.DatetimeIndex(times))
+    views = read_views(cube)
+    if views is None:
+        return cube
+    overcast = _find_overcast(views, pd.DatetimeIndex(cube.time.values))
     shown = views.isel(scene=~overcast.values)
-    marks = (shown > UNKNOWN, shown >= CLEAR, shown == WATER)
+    marks = (shown > UNKNOWN, shown >= BARE, shown == WATER)
     known, clear, water = load_in_task([each.sum("scene", dtype=np.uint16) for each in marks])
     counts = (known < ENOUGH_MASKS) | (clear >= np.float32(SELDOM) * known)
     counts = counts.chunk(views.chunksizes) if views.chunks else counts
     is_hidden = xr.DataArray((views == HIDDEN) & counts | overcast)
     is_water = (water > 0) & (water >= np.float32(MIN_WATER_FRACTION) * clear)
-    layers = {"reflectance": images.where(~is_hidden), "water": is_water}
-    return xr.Dataset(layers, {"overcast": overcast})
+    visible = cube.assign(reflectance=cube.reflectance.where(~is_hidden), water=is_water)
+    return visible.drop_vars(CLASSES, errors="ignore").assign_coords(overcast=overcast)
 
 
 def _find_overcast(views: xr.Variable, times: pd.DatetimeIndex) -> xr.Variable:
-    """Mark the scenes that are hidden nearly everywhere, except for the clearest of each year."""
-    known, hidden = load_in_task(
-        [each.sum(("y", "x")) for each in (views > UNKNOWN, views == HIDDEN)]
-    )
-    clear = pd.Series(1 - hidden.values / known.values.clip(1))
-    # A date without any class, such as an empty one, takes none of those places.
-    ranks = clear.where(known.values > 0).groupby(times.year).rank(method="first", ascending=False)
-    return xr.Variable("scene", ((clear < OVERCAST) & (ranks > MIN_SCENES)).to_numpy())
+    counts = [each.sum(("y", "x")) for each in (views > UNKNOWN, views == HIDDEN)]
+    known, hidden = (each.values for each in load_in_task(counts))
+    # A date without any class, such as an empty one, has no rank.
+    clear = pd.Series(1 - hidden / known.clip(1)).where(known > 0)
+    ranks = clear.groupby(times.year).rank(method="first", ascending=False)
+    return xr.Variable("scene", are_overcast(clear, ranks).to_numpy())
 
 
 def with_masks(cube: xr.Dataset, masks: xr.Dataset) -> xr.Dataset:
@@ -84,4 +120,4 @@ def with_masks(cube: xr.Dataset, masks: xr.Dataset) -> xr.Dataset:
     layers = {name: layer.variable for name, layer in masks.items()}
     if "water" in cube and cube.water.ndim == 2 and "stable" in layers:
         layers["stable"] = layers["stable"].copy(data=masks.stable.values & ~cube.water.values)
-    return cube.drop_vars("water", errors="ignore").assign(layers)
+    return cube.drop_vars(["water", "overcast"], errors="ignore").assign(layers)

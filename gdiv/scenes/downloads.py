@@ -24,9 +24,8 @@ from requests.adapters import HTTPAdapter
 from tqdm import tqdm
 from urllib3 import Retry
 
-from gdiv.base.files import redacted, replacing, short_message
+from gdiv.base.files import cache_folder, redacted, replacing, short_message
 from gdiv.base.installation import __version__
-from gdiv.scenes.files.locations import cache_folder
 
 Content = TypeVar("Content")
 #: Seconds without a response after which a request is abandoned.

@@ -11,11 +11,11 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.access import sign_link
+from gdiv.scenes.archive import open_service
 from gdiv.scenes.downloads import is_url, refuse_password
-from gdiv.scenes.files.signing import sign_link
 from gdiv.scenes.grid import EAGER_PIXELS, LAYER_CHUNK, lazy_if_large
 from gdiv.scenes.regridding import Map, interpolate, metres_per, read_part
-from gdiv.scenes.stac.archive import open_service
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"

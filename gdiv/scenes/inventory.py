@@ -14,7 +14,7 @@ import geopandas as gpd
 from gdiv.base.files import redacted
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.scenes import rgi
-from gdiv.scenes.files.locations import VECTOR_SUFFIXES
+from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.namesakes import name_countries, select_named
 from gdiv.scenes.outlines import Shapes, VectorError, read_inventory

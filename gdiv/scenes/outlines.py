@@ -19,8 +19,8 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import LIMITS, FixableError, LimitError, check_limit
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
+from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.downloads import fetch_file, refuse_password
-from gdiv.scenes.files.locations import VECTOR_SUFFIXES
 from gdiv.scenes.grid import box_polygon, grid_crs
 from gdiv.scenes.ice_selection import LAYER, select_ice, select_layers
 

@@ -1,6 +1,5 @@
 """Choose pairs of scenes by the glacier's rule, and read their images."""
 
-from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
@@ -12,15 +11,8 @@ from gdiv.base.errors import check_limit
 from gdiv.base.formats import with_scene_ids
 from gdiv.catalog import Glacier, Pairing
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.sensors import parse_baseline, terrain_model
 
-#: First processing baseline of Sentinel-2 with the Copernicus elevation model, of 30 March 2021.
-TERRAIN_BASELINE = "03.00"
-#: First baseline of ESA's reprocessed Collection 1, and later ones that are not part of it
-#: (Element84/earth-search, issue 68). Their terrain is not documented.
-COLLECTION_BASELINE = "05.00"
-OUTSIDE_COLLECTION = ("05.09",)
-#: Names of the terrain before Collection 1, and within it.
-COARSE_TERRAIN, FINE_TERRAIN = "Copernicus DEM of 90 m", "Collection 1"
 #: Effect of mixed elevation models, and the fix.
 TERRAIN_ADVICE = (
     "slopes and thinned ice can appear to move. Use the source copernicus, which is processed "
@@ -85,17 +77,11 @@ def choose_pairs(
     0         a         b  368.0             1.0
     """
     # Scenes of sources without orbits count as one orbit.
-    usable = scenes[scenes.verdict == "use"].fillna({"orbit": 0})
-    ordered = usable.sort_values("date")
-    in_order = ordered.to_dict("records")
-    columns: dict[Any, Any] = {name: column.to_numpy() for name, column in ordered.items()}
-    columns["date"] = pd.DatetimeIndex(ordered.date).array
-    fits = [can_pair(reference, columns, glacier.pairing, years) for reference in in_order]
-    chosen = np.triu(np.reshape(fits, (len(fits), len(fits))), 1)
-    check_limit("pairs", int(chosen.sum()), "the study")
+    usable = scenes[scenes.verdict == "use"].fillna({"orbit": 0}).reset_index(drop=True)
+    by_row = usable.to_dict("index")
     rows = [
-        describe_pair(in_order[reference], in_order[secondary], glacier.pairing)
-        for reference, secondary in np.argwhere(chosen)
+        describe_pair(by_row[reference], by_row[secondary], glacier.pairing)
+        for reference, secondary in list_possible_pairs(usable, glacier, years).tolist()
     ]
     if not rows:
         sizes = usable.groupby("season_year").size()
@@ -122,7 +108,18 @@ def choose_pairs(
     return kept.sort_values(["reference_date", "secondary_date"]).reset_index(drop=True)
 
 
-def can_pair(
+def list_possible_pairs(scenes: pd.DataFrame, glacier: Glacier, years: list[int]) -> Any:
+    """List the rows of the earlier and the later scene of each pair that fits the rule, (N, 2)."""
+    ordered = scenes.fillna({"orbit": 0}).sort_values("date")
+    columns: dict[Any, Any] = {name: column.to_numpy() for name, column in ordered.items()}
+    columns["date"] = pd.DatetimeIndex(ordered.date).array
+    fits = [_can_pair(each, columns, glacier.pairing, years) for each in ordered.to_dict("records")]
+    chosen = np.triu(np.reshape(fits, (len(fits), len(fits))), 1)
+    check_limit("pairs", int(chosen.sum()), "the study")
+    return ordered.index.to_numpy()[np.argwhere(chosen)]
+
+
+def _can_pair(
     reference: dict[Any, Any], secondary: dict[Any, Any], pairing: Pairing, years: list[int]
 ) -> Any:
     """Check whether a rule compares an earlier and a later scene, or arrays of later ones.
@@ -167,22 +164,8 @@ def describe_pair(
 
 def _mixed_terrain(reference: dict[Any, Any], secondary: dict[Any, Any]) -> bool:
     """Check whether ESA rectified two scenes of Sentinel-2 with different elevation models."""
-    return len(terrain_models(scene.get("baseline") for scene in (reference, secondary))) > 1
-
-
-def terrain_models(baselines: Iterable[Any]) -> set[str]:
-    """Group the known processing baselines of Sentinel-2 by the terrain of their rectification."""
-    models = set()
-    for baseline in baselines:
-        if not (isinstance(baseline, str) and baseline):  # NaN in a table read from a file
-            continue
-        if baseline < TERRAIN_BASELINE:
-            models.add("PlanetDEM")
-        elif baseline < COLLECTION_BASELINE or baseline in OUTSIDE_COLLECTION:
-            models.add(COARSE_TERRAIN)
-        else:
-            models.add(FINE_TERRAIN)
-    return models
+    baselines = (parse_baseline(scene.get("baseline")) for scene in (reference, secondary))
+    return len(set(map(terrain_model, baselines)) - {""}) > 1
 
 
 def _days_between(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
@@ -243,5 +226,5 @@ def terrain_note(pairs: pd.DataFrame) -> str:
         return ""
     return (
         f"{count} of {len(pairs)} pairs compare scenes that ESA rectified differently (before "
-        f"processing baseline {TERRAIN_BASELINE}, after it, or in Collection 1): {TERRAIN_ADVICE}"
+        f"processing baseline 03.00, after it, or in Collection 1): {TERRAIN_ADVICE}"
     )

@@ -3,11 +3,12 @@
 import os
 import re
 import warnings
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import dask.array as da
 import numpy as np
 import numpy.typing as npt
 import odc.geo.xr  # noqa: F401  (registers .odc)
@@ -16,7 +17,7 @@ import rasterio
 import xarray as xr
 from affine import Affine
 from odc.geo.crs import CRS
-from odc.geo.geobox import GeoBox
+from odc.geo.geobox import GeoBox, GeoboxTiles
 from rasterio.enums import Resampling
 from rasterio.errors import NotGeoreferencedWarning
 from rasterio.io import DatasetReader, MemoryFile
@@ -25,22 +26,16 @@ from rasterio.windows import Window
 
 from gdiv.base.errors import FixableError, listed
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.access import bucket_options, find_bucket
 from gdiv.scenes.downloads import is_url, refuse_password
-from gdiv.scenes.files.locations import bucket_options
-from gdiv.scenes.grid import GRID_TOLERANCE, grid_crs
+from gdiv.scenes.grid import GRID_TOLERANCE, LAYER_CHUNK, crs_name, grid_crs
+from gdiv.scenes.placing import cover
+from gdiv.scenes.rasters import REMOTE_OPTIONS
 
 #: Supported formats. Others, such as VRT, are text files that make GDAL read any file they name.
 DRIVERS = ["GTiff", "JP2OpenJPEG", "netCDF", "PNG", "JPEG", "HFA", "ENVI"]
 #: GDAL settings: use the coordinates of netCDF as they are stored.
 LOCAL = {"GDAL_NETCDF_IGNORE_XY_AXIS_NAME_CHECKS": "YES", "GDAL_NETCDF_CONVERT_LAT_180": "NO"}
-#: The same for remote files: list no folder, repeat failed requests, and abandon stalled ones.
-REMOTE = {
-    "GDAL_HTTP_MAX_RETRY": "4",
-    "GDAL_HTTP_RETRY_DELAY": "1",  # seconds, doubled each time
-    "GDAL_HTTP_LOW_SPEED_LIMIT": "1000",  # bytes per second
-    "GDAL_HTTP_LOW_SPEED_TIME": "60",  # seconds
-    "GDAL_HTTP_CONNECTTIMEOUT": "20",  # seconds
-}
 #: Attribute in which OGGM and IGM state their projection.
 MODEL_CRS = "pyproj_srs"
 #: Projection that stands in for a missing one, where two grids share it.
@@ -71,6 +66,8 @@ UNEVEN = 0.1
 TOLERANCE = 0.001
 #: Points along a side of a grid that locate it in a map.
 NODES = 21
+#: Margin of a window for the kernel of a resampling, pixels.
+KERNEL = 4
 #: Most pixels along a side that are read from a file, unless the grid has more: 64 MB in all.
 MAX_SIDE = 4096
 
@@ -132,11 +129,10 @@ def open_map(location: str | Path) -> Iterator[DatasetReader]:
 def _remote_options(link: str) -> dict[str, str]:
     """GDAL settings for a link; those of the user or the caller have priority."""
     given = {*os.environ, *(rasterio.env.getenv() if rasterio.env.hasenv() else ())}
-    options = {key: value for key, value in REMOTE.items() if key not in given}
+    options = {key: value for key, value in REMOTE_OPTIONS.items() if key not in given}
     if bundle := os.environ.get("REQUESTS_CA_BUNDLE"):
         options["GDAL_CURL_CA_BUNDLE"] = bundle
-    options |= bucket_options(link) | {"GDAL_DISABLE_READDIR_ON_OPEN": "EMPTY_DIR"}
-    options.pop("AWS_REQUEST_PAYER", None)  # only the user may agree to pay
+    options |= bucket_options(find_bucket(link)) | {"GDAL_DISABLE_READDIR_ON_OPEN": "EMPTY_DIR"}
     return options
 
 
@@ -176,13 +172,13 @@ def read_numbers(file: DatasetReader, band: int, **part: Any) -> Image:
     return stored * file.scales[band - 1] + file.offsets[band - 1]
 
 
-def decode(layer: xr.DataArray) -> xr.DataArray:
+def decode(layer: xr.DataArray, usual: Sequence[float] = VOIDS) -> xr.DataArray:
     """Apply the no-data, the scale and the offset of an array, lazily, as for a file."""
     stated = layer.attrs
     declared = [value for key in NODATA_KEYS for value in np.ravel(stated.get(key, []))]
     with np.errstate(over="ignore"):
         numbers = layer.astype(np.float32)
-        voids = np.array([*declared, *VOIDS], np.float32)
+        voids = np.array([*declared, *usual], np.float32)
     is_valid = ~numbers.isin(voids) & (abs(numbers) < HUGE)
     if layer.dtype.kind in "iu":  # once decoded, an array keeps the range of its packed numbers
         ends = stated.get("valid_min", -np.inf), stated.get("valid_max", np.inf)
@@ -281,6 +277,38 @@ def regrid(values: Any, own: GeoBox, grid: GeoBox, resampling: Resampling) -> An
 def _position(grid: GeoBox) -> dict[str, Any]:
     size = {"width": grid.width, "height": grid.height}
     return {"crs": grid_crs(grid).to_wkt(), "transform": grid.affine} | size
+
+
+def describe_resampling(grid: GeoBox) -> str:
+    """State the grid to which images are resampled, for the attribute ``resampled``."""
+    return f"once to pixels of {grid.affine.a:g} m in {crs_name(grid)}, by cubic convolution"
+
+
+def resample(images: xr.Variable, stored: GeoBox, grid: GeoBox) -> xr.Variable:
+    """Resample images or masks ``(..., y, x)`` block by block; lazily if they are lazy."""
+    is_lazy = images.chunks is not None
+    source = images.data if is_lazy else da.from_array(images.values, chunks=-1, name=False)
+    how = Resampling.nearest if images.dtype == bool else Resampling.cubic
+    tiles: Any = GeoboxTiles(grid, (LAYER_CHUNK, LAYER_CHUNK))
+    down, across = map(range, tiles.shape.yx)
+    blocks = [[_resample_block(source, stored, tiles[y, x], how) for x in across] for y in down]
+    joined = da.block(blocks) == 1 if images.dtype == bool else da.block(blocks)
+    return xr.Variable(images.dims, joined if is_lazy else joined.compute(scheduler="synchronous"))
+
+
+def _resample_block(source: Any, stored: GeoBox, block: GeoBox, how: Resampling) -> Any:
+    window = cover(stored, block, KERNEL)
+    leading = source.shape[:-2]
+    chunks = (*(1 for _ in leading), *block.shape.yx)
+    if any(part.stop <= part.start for part in window):
+        return da.full((*leading, *block.shape.yx), np.nan, dtype=np.float32, chunks=chunks)
+
+    def warp(part: Any) -> Any:
+        image = part.reshape(part.shape[-2:]).astype(np.float32)
+        return regrid(image, stored[window], block, how).reshape(chunks)
+
+    parts = source[..., *window].rechunk((*chunks[:-2], -1, -1))
+    return parts.map_blocks(warp, chunks=chunks, meta=np.empty((0,) * source.ndim, np.float32))
 
 
 def _find_order(own: GeoBox, grid: GeoBox) -> tuple[int, int] | None:

@@ -6,8 +6,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import pandas as pd
 
+from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image, Mask, Series
-from gdiv.scenes.local.own_data import StackError
 from gdiv.stack.blocks import Blocks
 from gdiv.stack.history import History, Period
 from gdiv.stack.one_block import Block, Findings
@@ -46,7 +46,7 @@ class Periods:
         step = len(blocks.places) // SAMPLED_BLOCKS + 1
         digests = [_digest(block, step) for block in blocks]
         if not any(each.is_measured for each in digests):
-            raise StackError(
+            raise InputError(
                 "no two scenes of different dates show the ice; check the size and place of the "
                 "outline, the band and the no-data value"
             )

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 from functools import partial
 from pathlib import Path
 
+from gdiv.base.errors import InputError
 from gdiv.base.parallel import single_blas_thread, stream_tasks
 from gdiv.base.startup import return_freed_memory
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.windows import Window, meet
-from gdiv.scenes.local.own_data import StackError
 from gdiv.stack.checkpoints import list_blocks, name_block, read_block, write_block
 from gdiv.stack.layout import Place, place_blocks
 from gdiv.stack.one_block import Block, solve_block
@@ -83,7 +83,7 @@ class Blocks:
 def _load(kept: Block | Path) -> Block:
     block = read_block(kept) if isinstance(kept, Path) else kept
     if block is None:
-        raise StackError(f"the solved block {kept} was removed or damaged; repeat the command")
+        raise InputError(f"the solved block {kept} was removed or damaged; repeat the command")
     return block
 
 

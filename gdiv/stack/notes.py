@@ -8,7 +8,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.pixels.enlargement import describe_enlargement
-from gdiv.scenes.acquisitions import INFERRED
+from gdiv.scenes.passes import INFERRED
 from gdiv.stack.one_block import Findings
 from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import ENOUGH_SEASONS

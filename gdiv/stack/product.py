@@ -11,18 +11,19 @@ import pyproj
 import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import InputError
 from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
 from gdiv.pixels.contrast import describe_weights
 from gdiv.pixels.windows import Window, meet, whole_of
-from gdiv.scenes.files.bands import find_band
 from gdiv.scenes.grid import with_crs
-from gdiv.scenes.local.image import SYNTHETIC_MARK
-from gdiv.scenes.local.own_data import StackError, restore_order, standardise_cube
+from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
-from gdiv.scenes.stac.items import MARKS
+from gdiv.scenes.rasters import SYNTHETIC_MARK
+from gdiv.scenes.sensors import find_band
+from gdiv.scenes.stac_items import MARKS
 from gdiv.stack import STACK
 from gdiv.stack.assembly import ANNUAL, Layers
 from gdiv.stack.averaging import Periods
@@ -127,7 +128,7 @@ def velocity_from_stack(
 
     Raises
     ------
-    StackError
+    InputError
         If the cube lacks a variable, or two dates that show the ice and are no copies.
 
     Warns
@@ -183,7 +184,7 @@ class SolvedStack:
         folder: Path | None = None,
     ) -> None:
         if max_speed is not None and not 0 < max_speed < np.inf:
-            raise StackError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
+            raise InputError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
         self._max_speed = max_speed
         self._fill = fill
         self._ice = cube.glacier.values
@@ -279,7 +280,7 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
     if not is_stack(velocity):
         if own_periods(velocity) is not None and "year" in velocity.coords:
             return velocity  # the years of a stack already
-        raise StackError(
+        raise InputError(
             "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
         )
     velocity = velocity if "time" in velocity.dims else complete_years(velocity)

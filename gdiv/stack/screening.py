@@ -15,13 +15,12 @@ import xarray as xr
 from dask.base import optimize
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.errors import counted, listed
+from gdiv.base.errors import InputError, counted, listed
 from gdiv.base.parallel import has_cluster, load_in_task
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.windows import Window
-from gdiv.scenes.acquisitions import complete_orbits
-from gdiv.scenes.local.copies import find_copies
-from gdiv.scenes.local.own_data import StackError
+from gdiv.scenes.copies import find_copies
+from gdiv.scenes.passes import complete_orbits
 from gdiv.stack.layout import place_blocks
 from gdiv.stack.verdict import NO_DATA_REMEDY
 
@@ -162,12 +161,12 @@ def _require_two_dates(used: pd.DatetimeIndex, copied: pd.DatetimeIndex) -> None
     if used.nunique() > 1:
         return
     if copied.size:
-        raise StackError(
+        raise InputError(
             f"fewer than two scenes are no copies: {_list_days(copied)} have the same pixels as "
             f"another date, or are interpolated from others; {COPIES_REMEDY}"
         )
     dates = f"on all dates but {_list_days(used[:1])}" if used.size else "on all dates"
-    raise StackError(
+    raise InputError(
         f"no two scenes of different dates show the ice: it has no data, or only one value, "
         f"{dates}; {NO_DATA_REMEDY}"
     )

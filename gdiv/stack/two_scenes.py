@@ -7,15 +7,16 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
-from gdiv.scenes.files.rasters import PairError
 from gdiv.scenes.ground_agreement import Registration, describe_moving_ground, register_quickly
-from gdiv.scenes.local.image import SYNTHETIC_MARK
-from gdiv.scenes.local.own_data import ROLES, restore_order, standardise_pair
+from gdiv.scenes.own_cube import restore_order, standardise_pair
 from gdiv.scenes.own_masks import Masks
+from gdiv.scenes.rasters import SYNTHETIC_MARK
 from gdiv.scenes.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
+from gdiv.scenes.two_images import ROLES
 from gdiv.stack.notes import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import solve_cube, with_crs_of
@@ -66,7 +67,7 @@ def velocity_from_pair(
 
     Raises
     ------
-    PairError
+    InputError
         If the cube has more than two scenes, or an image has only one value.
 
     Warns
@@ -136,9 +137,11 @@ def velocity_from_pair(
 def _check_images(cube: xr.Dataset) -> None:
     for role, image in zip(ROLES, cube.reflectance.values, strict=True):
         if np.isnan(image).all():
-            raise PairError(f"the {role} has no pixel with data; check its no-data value")
+            raise InputError(f"the {role} has no pixel with data; check its no-data value")
         if np.nanmin(image) == np.nanmax(image):
-            raise PairError(f"the {role} has the same value in all pixels; check its file and band")
+            raise InputError(
+                f"the {role} has the same value in all pixels; check its file and band"
+            )
 
 
 def _find_ground(cube: xr.Dataset) -> Registration | None:

@@ -12,14 +12,14 @@ from gdiv.base.errors import counted
 from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.choose import MAX_SCENES
 from gdiv.scenes.clouds import with_masks
 from gdiv.scenes.downloads import cached_reply
 from gdiv.scenes.elevation import NoElevationError, read_elevation
-from gdiv.scenes.fetching.stack_cube import MAX_SCENES
 from gdiv.scenes.inventory import FoundGlacier, Place
 from gdiv.scenes.masks import check_margin, draw_masks
 from gdiv.scenes.outlines import middle_of_years
-from gdiv.scenes.stac.items import MARKS, is_synthetic
+from gdiv.scenes.stac_items import MARKS
 from gdiv.stack.product import velocity_from_stack
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.job import Solved, with_images, write_stack
@@ -147,6 +147,7 @@ def load_planned(
     scenes = plan.scenes
     masks = mask_planned(plan) if masks is None else masks
     scenes.screen(plan.max_scenes)
+    scenes.require_two_dates()
     if fetch:
         plan.fetch()
     cube = with_masks(scenes.open(), masks)
@@ -154,7 +155,7 @@ def load_planned(
         cube.attrs["resampled"] = f"{counted(resampled, 'scene')} of other grids"
     dropped = scenes.table[scenes.table.verdict == "drop"]
     imagery = f"{scenes.source.label} ({scenes.source.licence})"
-    if is_synthetic(list(scenes.items.values())):
+    if scenes.is_synthetic:
         cube.attrs |= MARKS
         imagery = MARKS["description"]
     if scenes.preview:

@@ -12,18 +12,14 @@ from typing import Any
 from pydantic import ValidationError
 
 from gdiv.base.errors import StudyError, counted
+from gdiv.base.files import cache_folder
 from gdiv.catalog import Glacier, Season, Source, load_catalog, services_of
-from gdiv.scenes.fetching.archive_stack import ArchiveStack
-from gdiv.scenes.fetching.by_place import (
-    choose_projection,
-    find_climate,
-    grid_around,
-    recent_years,
-)
-from gdiv.scenes.fetching.cached import FOLDER
-from gdiv.scenes.fetching.stack_cube import MAX_SCENES, PREVIEW_SCENES
-from gdiv.scenes.files.cache import require_room
-from gdiv.scenes.files.locations import cache_folder
+from gdiv.scenes.archive import NoScenesError, find_items
+from gdiv.scenes.archive_stack import ArchiveStack
+from gdiv.scenes.by_place import find_climate, grid_around, recent_years
+from gdiv.scenes.choose import MAX_SCENES, PREVIEW_SCENES
+from gdiv.scenes.fetch import FOLDER, require_room
+from gdiv.scenes.grid import choose_projection
 from gdiv.scenes.inventory import (
     FoundGlacier,
     Place,
@@ -34,8 +30,6 @@ from gdiv.scenes.inventory import (
 from gdiv.scenes.masks import draw_masks
 from gdiv.scenes.outlines import middle_of_years
 from gdiv.scenes.rgi import box_around
-from gdiv.scenes.stac.archive import SceneError, find_items
-from gdiv.scenes.stac.items import is_synthetic
 from gdiv.study import costs
 from gdiv.study.opening import resolve_source
 
@@ -71,6 +65,7 @@ class GlacierPlan:
         size = self.estimate_bytes()
         print(f"{counted(len(self.scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
         self.scenes.fetch()
+        self.scenes.require_two_dates()
 
     def require_disk(self, folder: Path, results: float = 0) -> None:
         """Raise an error unless the cache and an existing folder have room for the `results`.
@@ -212,7 +207,7 @@ def _describe(glacier: FoundGlacier, season: Season, first: int, last: int) -> G
 def _search(
     glacier: FoundGlacier, entry: Glacier, sources: list[Source], quick: bool
 ) -> ArchiveStack:
-    """Scenes of the first source that responds, and shows the glacier on two dates."""
+    """Scenes of the first source that shows the glacier on two dates."""
     source, *others = sources
     print(f"source:  {source.label}", flush=True)
     try:
@@ -221,8 +216,10 @@ def _search(
         ice = draw_masks(
             glacier.outline, grid, middle_of_years(entry.years.seasons), 0
         ).glacier.values
-        return ArchiveStack(items, source, entry, grid, ice, preview=quick)
-    except SceneError as error:
+        scenes = ArchiveStack(items, source, entry, grid, ice, preview=quick)
+        scenes.require_two_dates()
+        return scenes
+    except NoScenesError as error:  # a failed request must not change the sensor
         if not others:
             raise
         reason = str(error).partition(";")[0]  # without its advice
@@ -236,11 +233,11 @@ def format_costs(plan: GlacierPlan, cost: costs.Cost, memory: float, solving: fl
     grid = scenes.grid
     counts = scenes.used.season_year.value_counts()
     by_year = ", ".join(f"{year}: {counts.get(year, 0)}" for year in plan.entry.years.spanned)
-    kind = " synthetic, not satellite data," if is_synthetic(list(scenes.items.values())) else ""
+    kind = " synthetic, not satellite data," if scenes.is_synthetic else ""
     _, cached = scenes.estimate_bytes(plan.max_scenes)
     reading = cost.read / costs.DOWNLOAD_RATE
     return (
-        f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands.values())} ({by_year})\n"
+        f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands)} ({by_year})\n"
         f"grid:    {grid.width} x {grid.height} pixels of {grid.affine.a:g} m in {grid.crs}\n"
         f"to read: about {cost.read / 1e6:.1f} MB, less under cloud; "
         f"cache in {cache_folder(FOLDER)}\n"

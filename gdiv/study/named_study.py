@@ -9,14 +9,13 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.catalog import Glacier, Profile, Source
+from gdiv.scenes.archive import find_items
+from gdiv.scenes.clearest import judge_scenes
 from gdiv.scenes.elevation import TERRAIN_FILE
-from gdiv.scenes.fetching.local_copy import copy_scenes, write_layer
 from gdiv.scenes.inventory import FoundGlacier
-from gdiv.scenes.judging.verdicts import judge_scenes
 from gdiv.scenes.masks import UNSTABLE_FILE
 from gdiv.scenes.pairs import choose_pairs
-from gdiv.scenes.stac.archive import find_items
-from gdiv.scenes.stac.items import MARKS, is_synthetic
+from gdiv.scenes.stac_items import MARKS
 from gdiv.study import glacier_plan
 from gdiv.study.by_name import mask_planned
 from gdiv.study.costs import Cost, on_this_machine
@@ -27,6 +26,7 @@ from gdiv.study.footprint import (
     require_memory,
 )
 from gdiv.study.glacier_plan import GlacierPlan, choose_glacier, format_costs
+from gdiv.study.local_copy import copy_scenes, write_layer
 from gdiv.study.opening import for_named_glacier
 from gdiv.study.stored.failed_reads import UNREAD, select_unread
 from gdiv.study.stored.run_record import ITEMS
@@ -99,7 +99,7 @@ def download_study(
         "outline": plan.glacier.credit,
         UNREAD: list(select_unread(scenes.table).id),
     }
-    marks = MARKS if is_synthetic(list(scenes.items.values())) else {}
+    marks = MARKS if scenes.is_synthetic else {}
     return description | dict(marks)
 
 

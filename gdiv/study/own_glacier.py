@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import geopandas as gpd
+import pandas as pd
 import shapely
 import yaml
 from odc.geo.geobox import GeoBox
@@ -18,7 +19,6 @@ from gdiv.base.files import hash_parts, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.catalog import Season
 from gdiv.scenes.grid import grid_crs, utm_half
-from gdiv.scenes.local.folder import SceneFile
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.outlines import VectorError, middle_of_years, read_polygons
 
@@ -36,7 +36,7 @@ COMMON_YEAR = 2001
 
 
 def describe_glacier(
-    scenes: Sequence[SceneFile], outline: Path, label: str, max_speed: float
+    scenes: pd.DataFrame, outline: Path, label: str, max_speed: float
 ) -> dict[str, Any]:
     """Make a catalog entry for a glacier from its scenes and outline; `max_speed` is in m/yr.
 
@@ -44,12 +44,12 @@ def describe_glacier(
     projection that of most scenes. Scenes that span less than 200 days are paired at an interval,
     others between seasons.
     """
-    projection = Counter(grid_crs(scene.grid) for scene in scenes).most_common(1)[0][0]
-    days = sorted({scene.moment.date() for scene in scenes})
+    projection = Counter(map(grid_crs, scenes.metric)).most_common(1)[0][0]
+    days = sorted(set(scenes.time.dt.date))
     if len(days) < 2:
         raise StudyError("a study needs scenes of at least two dates; add scenes of another day")
     timing = _timing(days, _longest_interval(scenes))
-    chosen = [scene for scene in scenes if scene.grid.crs == projection]
+    chosen = [grid for grid in scenes.metric if grid.crs == projection]
     box = _box(chosen, outline, middle_of_years(timing["years"]["validation"]))
     entry: dict[str, Any] = {"label": label, "country": "", "bbox": box}
     if projection.epsg is None:
@@ -87,12 +87,12 @@ def key_of(name: str) -> str:
     return escape_file_name(name) or "glacier"
 
 
-def _box(scenes: Sequence[SceneFile], outline: Path, when: datetime) -> list[float]:
+def _box(grids: Sequence[GeoBox], outline: Path, when: datetime) -> list[float]:
     """Box of the outline and its surroundings within the scenes, degrees."""
-    projection = grid_crs(scenes[0].grid)
-    extents = [shapely.box(*scene.grid.boundingbox) for scene in scenes]
+    projection = grid_crs(grids[0])
+    extents = [shapely.box(*grid.boundingbox) for grid in grids]
     scene_extent = shapely.box(*shapely.union_all(extents).bounds)
-    size = abs(scenes[0].grid.resolution.x)
+    size = abs(grids[0].resolution.x)
     grid = GeoBox.from_bbox(scene_extent.bounds, projection, resolution=size)
     try:
         ice = read_polygons(outline, "outline", grid, when=when)
@@ -113,12 +113,10 @@ def _box(scenes: Sequence[SceneFile], outline: Path, when: datetime) -> list[flo
     return [round(float(side), 5) for side in (west, south, east, north)]
 
 
-def _longest_interval(scenes: Sequence[SceneFile]) -> int:
+def _longest_interval(scenes: pd.DataFrame) -> int:
     """Longest time between two scenes of one orbit, days."""
-    orbits: dict[int | None, list[date]] = {}
-    for scene in scenes:
-        orbits.setdefault(scene.orbit, []).append(scene.moment.date())
-    return max((max(days) - min(days)).days for days in orbits.values())
+    days = scenes.time.dt.normalize().groupby(scenes.orbit)
+    return int((days.max() - days.min()).dt.days.max())
 
 
 def _timing(days: Sequence[date], longest: int) -> dict[str, Any]:

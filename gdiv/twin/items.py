@@ -12,7 +12,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.catalog import Glacier
-from gdiv.scenes.stac.items import NOTICE, SYNTHETIC
+from gdiv.scenes.stac_items import NOTICE, SYNTHETIC
 from gdiv.twin.acquisitions import Acquisition, Offset, require_description, require_epsg
 from gdiv.twin.ice import advect
 from gdiv.twin.imaging import TwinImage

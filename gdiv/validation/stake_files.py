@@ -18,8 +18,8 @@ import pyproj
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import listed
+from gdiv.scenes.companions import TABLE_SUFFIXES
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
-from gdiv.scenes.files.locations import TABLE_SUFFIXES
 from gdiv.scenes.grid import Box, box_polygon
 from gdiv.scenes.outlines import VectorError, read_shapes
 from gdiv.scenes.sheets import TableError, read_sheet

@@ -8,7 +8,6 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import counted
-from gdiv.scenes.local.image import ORBIT_ADVICE
 from gdiv.velocity.derived.headline import Headline
 from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 from gdiv.velocity.speeds import (
@@ -73,7 +72,10 @@ def format_summary(summary: dict[str, Any]) -> str:
 def _format_orbits(orbits: list[str]) -> str:
     names = " and ".join(dict.fromkeys(orbits))
     if "unknown" in orbits:
-        return f"{names}. Two orbits cause false motion;\n  {ORBIT_ADVICE}"
+        advice = (
+            "to check them, list them in a scenes.csv beside the images (columns file and orbit)"
+        )
+        return f"{names}. Two orbits cause false motion;\n  {advice}"
     if len(set(orbits)) > 1:
         return f"{names}. They cause false motion; use images of one orbit"
     return f"{names} for both images"

@@ -8,12 +8,12 @@ from unittest.mock import Mock
 
 import pytest
 from core_install import BLOCK
+from gdiv.scenes.local import folder
+from gdiv.scenes.stac import archive, collections
 from moving_scenes import study_images, write
 from places import ROOT
 
 from gdiv.base.errors import LIMITS, LimitError, counted, listed
-from gdiv.scenes.local import folder
-from gdiv.scenes.stac import archive, collections
 
 
 def run_core(code):

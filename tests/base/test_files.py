@@ -10,8 +10,8 @@ import requests
 
 from gdiv.base import files
 from gdiv.base.files import file_sizes, read_text, replacing, retry, short_message, write_json
+from gdiv.scenes.archive import find_items
 from gdiv.scenes.outlines import read_outline
-from gdiv.scenes.stac.archive import find_items
 from gdiv.validation.stakes import read_stakes
 
 

@@ -9,7 +9,7 @@ from two_layers import make_cube
 
 import gdiv
 from gdiv.command import main
-from gdiv.scenes.local.own_data import standardise_cube
+from gdiv.scenes.own_cube import standardise_cube
 from gdiv.study import story
 
 

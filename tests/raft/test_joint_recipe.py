@@ -15,12 +15,12 @@ import xarray as xr
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
+from gdiv.base.errors import InputError
 from gdiv.raft import joint_labels, joint_prediction
 from gdiv.raft.joint_controls import control_network
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_training import choose_sample
 from gdiv.raft.paper_network import new_network
-from gdiv.scenes.local.own_data import StackError
 from gdiv.stack import layout
 from gdiv.twin.tongues import Tongue
 from gdiv.validation.stakes import score_stakes
@@ -145,7 +145,7 @@ def test_wrong_arguments_are_refused_with_their_remedy(labels, network):
         gdiv.JointTraining(labels.velocity)
     with pytest.raises(TypeError, match="label_frames"):
         gdiv.predict_frames(labels.velocity, network)
-    with pytest.raises(StackError, match="two"):
+    with pytest.raises(InputError, match="two"):
         gdiv.label_frames(render(40).isel(scene=[0]))
 
 

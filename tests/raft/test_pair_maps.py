@@ -11,13 +11,14 @@ from velocity_fields import make_pair_table
 
 import gdiv
 from gdiv import paper
+from gdiv.base.errors import InputError
 from gdiv.catalog import Chain, load_catalog
 from gdiv.raft import pair_maps
 from gdiv.raft.pair_maps import MAX_PAIRS, list_annual_pairs, map_with_pairs
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import training_config
-from gdiv.scenes.local.own_data import StackError, standardise_cube
+from gdiv.scenes.own_cube import standardise_cube
 
 pytestmark = pytest.mark.filterwarnings("ignore:a map from single pairs")
 
@@ -142,5 +143,5 @@ def test_without_annual_pairs_those_nearest_to_a_year_are_used():
 def test_a_cube_with_one_visible_date_is_refused(exact):
     cube = make_cube(SUMMERS[:2])
     cube.nir[1] = np.nan
-    with pytest.raises(StackError, match="fewer than two dates show the ice"):
+    with pytest.raises(InputError, match="fewer than two dates show the ice"):
         map_with_pairs(cube, None, exact)

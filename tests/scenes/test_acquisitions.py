@@ -5,15 +5,15 @@ import pandas as pd
 import pytest
 import rasterio
 import xarray as xr
+from gdiv.scenes.local.folder import read_folder
+from gdiv.scenes.local.stack import _read_bands
 from rasters import write_geotiff
 from small_world import write_scenes
 from two_layers import make_cube
 
 import gdiv
-from gdiv.scenes.acquisitions import complete_orbits
-from gdiv.scenes.local.folder import read_folder
-from gdiv.scenes.local.own_data import standardise_cube
-from gdiv.scenes.local.stack import _read_bands
+from gdiv.scenes.own_cube import standardise_cube
+from gdiv.scenes.passes import complete_orbits
 
 TRACKS = np.array([0, 0, 0, 1, 1, 0, 1, 1, 1, 0])
 DAYS = pd.to_timedelta(5 * np.array([0, 3, 8, 74, 77, 80, 148, 151, 156, 160]) + 3 * TRACKS, "D")

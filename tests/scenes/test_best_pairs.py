@@ -6,7 +6,7 @@ import pytest
 
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.scenes.best_pairs import admit_best, choose_best_sets
-from gdiv.scenes.fetching.stack_cube import find_useless
+from gdiv.scenes.choose import find_useless
 
 YEARS = {"train": [2019, 2020], "validation": [2020, 2021], "annual": [2019, 2020, 2021]}
 GLACIER = Glacier.model_validate(

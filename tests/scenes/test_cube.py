@@ -6,13 +6,13 @@ import numpy as np
 import pytest
 import stackstac
 import xarray as xr
+from gdiv.scenes.stac.assets import load_asset
 from local_archive import judge_from
 from planetary_computer.settings import Settings
 from stac_server import StacServer
 
 from gdiv.base.files import write_json
 from gdiv.scenes import cube
-from gdiv.scenes.stac.assets import load_asset
 from gdiv.study.stored.writing import write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits")

@@ -7,10 +7,10 @@ from odc.geo.geobox import GeoBox
 from pyproj import Transformer
 
 from gdiv.catalog import load_catalog
+from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.grid import (
     box_polygon,
     false_northing,
-    grid_of_items,
     map_scale,
     meridian_convergence,
     same_zone,

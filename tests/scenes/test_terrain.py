@@ -8,7 +8,7 @@ from scipy import ndimage
 
 from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes import terrain
-from gdiv.scenes.local.own_data import standardise_cube
+from gdiv.scenes.own_cube import standardise_cube
 
 TEXTURE = fractal_texture(192, 1.2, seed=1)
 ROWS, COLUMNS = np.indices(TEXTURE.shape)

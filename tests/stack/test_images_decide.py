@@ -4,6 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
+from gdiv.scenes.local.own_scenes import name_terrains
 from passing_things import crowded_dates
 from real_sets import need_set
 from scipy import ndimage
@@ -11,7 +12,6 @@ from two_layers import MIDDLE, make_cube, render_flow
 
 import gdiv
 from gdiv.pixels.cells import Cells
-from gdiv.scenes.local.own_scenes import name_terrains
 from gdiv.stack.cross_validation import FOLDS, score_against_chance
 from gdiv.stack.false_motion import find_counterflow
 from gdiv.twin.tongues import Tongue

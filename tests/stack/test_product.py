@@ -11,7 +11,7 @@ import gdiv
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.textures import fractal_texture
 from gdiv.stack import layout
-from gdiv.stack.product import StackError
+from gdiv.stack.product import InputError
 from gdiv.velocity.flags import has_flag
 
 
@@ -159,7 +159,7 @@ def test_noise_and_enlarged_bands_get_no_weight(cube):
     ],
 )
 def test_an_unusable_cube_raises_an_error_with_the_fix(cube, change, message):
-    with pytest.raises(StackError, match=message):
+    with pytest.raises(InputError, match=message):
         solve(change(cube))
 
 

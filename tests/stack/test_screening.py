@@ -11,7 +11,8 @@ from shapely import box
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
-from gdiv.scenes.local.own_data import StackError, standardise_cube
+from gdiv.base.errors import InputError
+from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.screening import ScreenedCube
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
@@ -135,15 +136,15 @@ def test_a_folder_loses_its_empty_files_and_those_of_two_names(tmp_path):
 
 
 def test_copies_alone_are_refused_by_name():
-    with pytest.raises(StackError, match=r"2020-07-20, 2020-08-15 have the same pixels"):
+    with pytest.raises(InputError, match=r"2020-07-20, 2020-08-15 have the same pixels"):
         gdiv.velocity_from_pair(IMAGES[:2].copy(data=IMAGES.values[[0, 0]]), masks=MASKS)
-    with pytest.raises(StackError, match="same pixels"):
+    with pytest.raises(InputError, match="same pixels"):
         gdiv.velocity_from_stack(IMAGES.resample(time="5D").ffill(), MASKS)
 
 
 def test_ice_with_data_on_one_date_is_refused_at_once():
     images = IMAGES.where(~MASKS.glacier | (IMAGES.time == DATES[1]))
-    with pytest.raises(StackError, match=r"no data.* all dates but 2020-08-15.*mask"):
+    with pytest.raises(InputError, match=r"no data.* all dates but 2020-08-15.*mask"):
         gdiv.velocity_from_stack(images, MASKS)
 
 

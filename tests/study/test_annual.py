@@ -11,6 +11,8 @@ import rasterio
 import shapely
 import xarray as xr
 import yaml
+from gdiv.scenes.local.folder import describe_files
+from gdiv.scenes.useful import load_useful, select_useful
 from rasters import write_geotiff
 
 import gdiv
@@ -19,10 +21,8 @@ from gdiv.base.errors import StudyError
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.joint_network import set_by_hand
 from gdiv.scenes.best_pairs import choose_best_sets
-from gdiv.scenes.cube import select_clear
-from gdiv.scenes.local.folder import describe_files
-from gdiv.scenes.local.folder_items import write_items
-from gdiv.scenes.useful import load_useful, select_useful
+from gdiv.scenes.clearest import select_clear
+from gdiv.scenes.folder_items import write_items
 from gdiv.study import story
 from gdiv.study.annual import score_stack, solve_labels, solve_stack, stack_product
 from gdiv.study.own_glacier import describe_glacier

@@ -6,11 +6,11 @@ import geopandas as gpd
 import pytest
 import shapely
 from affine import Affine
+from gdiv.scenes.local.folder import SceneFile
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError
 from gdiv.catalog import load_catalog
-from gdiv.scenes.local.folder import SceneFile
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 
 GRID = GeoBox((1000, 1000), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")

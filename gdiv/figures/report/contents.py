@@ -16,7 +16,7 @@ from gdiv.figures.change import has_trend, plot_speed_in_time, plot_trend
 from gdiv.figures.panels import styled
 from gdiv.figures.report.context import Context
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.stac.items import NOTICE
+from gdiv.scenes.stac_items import NOTICE
 from gdiv.velocity.derived.along_line import sample_profile
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.main_branch import find_centreline

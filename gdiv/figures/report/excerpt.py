@@ -7,7 +7,7 @@ from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
 from gdiv.raft.joint_costs import REMOVED, stationary_part
-from gdiv.scenes.local.own_data import standardise_cube
+from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import sample_places, share_bare
 from gdiv.stack.preparation import MIN_SIDE, register_scenes
 from gdiv.stack.product import describe_problem

@@ -10,7 +10,7 @@ from gdiv.base.escaping import escape_figure
 from gdiv.base.files import replacing
 from gdiv.base.startup import return_freed_memory
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.stac.items import NOTICE
+from gdiv.scenes.stac_items import NOTICE
 from gdiv.study.bases.claims import StudyClaims
 from gdiv.study.published import JOINT
 from gdiv.study.stored.workspace import EMBEDDED_PAGE

@@ -19,10 +19,11 @@ from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import Source, built_in_catalog
 from gdiv.pixels.arrays import Image
 from gdiv.scenes import outlines
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.companions import find_companions
 from gdiv.scenes.downloads import fetch_file
 from gdiv.scenes.elevation import TERRAIN_FILE, NoElevationError, read_elevation
-from gdiv.scenes.files.locations import find_companions
-from gdiv.scenes.grid import grid_of_items, study_grid
+from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import UNSTABLE_FILE
 from gdiv.study.bases.storage import StoredStudy
 from gdiv.study.stored.results import result_path

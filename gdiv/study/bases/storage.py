@@ -15,14 +15,13 @@ from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import Location, file_sizes, read_record, remove, write_json
 from gdiv.base.installation import __version__, code_hash, versions
 from gdiv.catalog import Services, load_catalog, services_of
-from gdiv.scenes.files.rasters import crs_name
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.judging.verdicts import mark_unreadable
-from gdiv.scenes.stac.collections import make_links_absolute
-from gdiv.scenes.stac.items import MARKS, is_synthetic
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.grid import crs_name
+from gdiv.scenes.item_files import make_links_absolute
+from gdiv.scenes.stac_items import MARKS, is_synthetic
 from gdiv.study import settings
 from gdiv.study.bases.advice import StudyAdvice
-from gdiv.study.stored.failed_reads import UNREAD, find_unread
+from gdiv.study.stored.failed_reads import UNREAD, find_unread, mark_unreadable
 from gdiv.study.stored.lineage import (
     SOURCE_FOLDER,
     Lineage,

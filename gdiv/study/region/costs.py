@@ -3,19 +3,19 @@
 import math
 from collections.abc import Sequence
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import shapely
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.errors import FixableError
+from gdiv.base.errors import FixableError, UnreachableError
 from gdiv.catalog import Profile, load_catalog
-from gdiv.scenes.fetching.archive_stack import ArchiveStack
-from gdiv.scenes.grid import box_polygon, read_box, study_grid
-from gdiv.scenes.stac.archive import UnreachableError
-from gdiv.scenes.stac.assets import typical_bytes
-from gdiv.scenes.stac.items import parts_of
+from gdiv.scenes.archive_stack import ArchiveStack
+from gdiv.scenes.choose import SEPARATOR
+from gdiv.scenes.fetch import BAND_BYTES
+from gdiv.scenes.grid import box_polygon, study_grid
+from gdiv.scenes.stac_items import read_box
 from gdiv.stack.pairing import choose_pairs
 from gdiv.study.costs import Cost, estimate_stack
 from gdiv.study.opening import resolve_study
@@ -57,7 +57,7 @@ def estimate_rendered(key: str, profile: Profile) -> Estimate:
         times.extend(year + np.linspace(0, (last - first).days / DAYS_PER_YEAR, count))
     pairs = len(choose_pairs(np.array(times) - times[0]))
     cost = estimate_stack(TWIN_ICE * pixels, len(times), len(seasons), pixels)
-    return Estimate(pixels, cost._replace(pairs=pairs, read=len(times) * typical_bytes(grid)))
+    return Estimate(pixels, cost._replace(pairs=pairs, read=len(times) * pixels * BAND_BYTES))
 
 
 def estimate_stacks(
@@ -88,7 +88,7 @@ def _estimate_member(group: Group, key: str) -> Estimate:
     except FixableError as error:
         return Estimate(pixels, reason=str(error))
     shape = outline.to_crs(4326).union_all()
-    used = stack.used[[_covers(stack, name, shape) for name in stack.used.id]]
+    used = stack.used[[_covers(stack, scene, shape) for scene in stack.used.itertuples()]]
     used = used.groupby("season_year").head(group.max_scenes)
     if used.date.dt.date.nunique() < 2:
         return Estimate(pixels, reason=ONE_DATE)
@@ -99,6 +99,7 @@ def _estimate_member(group: Group, key: str) -> Estimate:
     return Estimate(pixels, cost._replace(pairs=len(choose_pairs(years)), read=read * share))
 
 
-def _covers(stack: ArchiveStack, scene: str, shape: shapely.Geometry) -> bool:
-    boxes = map(read_box, parts_of(stack.items[scene]))
+def _covers(stack: ArchiveStack, scene: Any, shape: shapely.Geometry) -> bool:
+    tiles = filter(None, [scene.id, *scene.parts.split(SEPARATOR)])
+    boxes = (read_box(stack.items[tile]) for tile in tiles)
     return any(box is None or box_polygon(box).intersects(shape) for box in boxes)

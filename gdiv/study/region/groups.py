@@ -12,14 +12,16 @@ import shapely
 from odc.geo.geobox import GeoBox
 from scipy.sparse.csgraph import connected_components
 
-from gdiv.base.errors import FixableError
+from gdiv.base.errors import FixableError, SceneError
 from gdiv.catalog import Glacier, Source, load_catalog
-from gdiv.scenes.fetching.archive_stack import ArchiveStack
-from gdiv.scenes.fetching.stack_cube import most_scenes_of
-from gdiv.scenes.files.reprojection import Window, cover
-from gdiv.scenes.grid import grid_of_items, study_grid
+from gdiv.pixels.windows import Window
+from gdiv.scenes.archive import find_items
+from gdiv.scenes.archive_stack import ArchiveStack
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import most_scenes_of
+from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
-from gdiv.scenes.stac.archive import SceneError, find_items
+from gdiv.scenes.placing import cover
 from gdiv.study.opening import resolve_source
 from gdiv.study.study import Study
 
@@ -125,10 +127,7 @@ class Group:
 
     def grid(self, keys: Sequence[str]) -> GeoBox:
         """Make the grid of the boxes of some glaciers."""
-        try:
-            return grid_of_items(self.items, self.source.image, self._merge(keys))
-        except ValueError as error:
-            raise SceneError(str(error)) from None
+        return grid_of_items(self.items, self.source.image, self._merge(keys))
 
     def window(self, keys: Sequence[str]) -> Window:
         """Locate some glaciers on the grid of the group."""
@@ -143,7 +142,9 @@ class Group:
         for key in self.studies:
             with suppress(SceneError):  # a glacier without a grid fails alone, when it is solved
                 boxes[cover(grid, self.grid([key]))] = True
-        return ArchiveStack(self.items, self.source, self.entry, grid, ice.values, boxes)
+        scenes = ArchiveStack(self.items, self.source, self.entry, grid, ice.values, boxes)
+        scenes.require_two_dates()
+        return scenes
 
     @cached_property
     def missing_bytes(self) -> float:

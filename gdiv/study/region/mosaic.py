@@ -10,7 +10,7 @@ import xarray as xr
 from gdiv.pixels.arrays import Series
 from gdiv.pixels.windows import Window, meet, overlap, within
 from gdiv.scenes.grid import with_crs
-from gdiv.scenes.stac.items import MARKS
+from gdiv.scenes.stac_items import MARKS
 from gdiv.velocity.derived.field import find_ice
 from gdiv.velocity.flags import FLAGS
 from gdiv.velocity.periods import PART_OF_YEAR

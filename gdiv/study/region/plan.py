@@ -13,8 +13,8 @@ from pydantic import ValidationError
 from gdiv.base.errors import StudyError, counted, listed
 from gdiv.base.files import remove_parts
 from gdiv.catalog import Glacier, Profile, load_catalog
-from gdiv.scenes.fetching.by_place import choose_projection, find_climate
-from gdiv.scenes.grid import box_polygon, study_grid
+from gdiv.scenes.by_place import find_climate
+from gdiv.scenes.grid import box_polygon, choose_projection, study_grid
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
 from gdiv.scenes.spelling import match_names, suggest_names

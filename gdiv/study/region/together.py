@@ -9,14 +9,14 @@ from functools import cached_property
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.errors import listed
+from gdiv.base.errors import SceneError, listed
 from gdiv.base.parallel import load_in_task
 from gdiv.pixels.windows import within
+from gdiv.scenes.archive_stack import NO_ICE
+from gdiv.scenes.clearest import select_clear
 from gdiv.scenes.clouds import with_masks
-from gdiv.scenes.fetching.archive_stack import NO_ICE
-from gdiv.scenes.local.own_data import standardise_cube
 from gdiv.scenes.masks import make_masks
-from gdiv.scenes.stac.archive import SceneError
+from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.product import describe_problem
 from gdiv.stack.seasons import Timeline
 from gdiv.study.job import remove_checkpoints, solve_into, with_background
@@ -50,6 +50,7 @@ class FetchedGroup(Group):
         try:
             self.scenes.screen(self.max_scenes)
             self.scenes.fetch()
+            self.scenes.require_two_dates()
         except SceneError as error:
             return error
         return self.scenes.open()
@@ -116,10 +117,11 @@ class Complex:
         is_beside = (table.verdict == "use") & ~table.id.isin(cube.scene.values.tolist())
         table.loc[is_beside, ["verdict", "reason"]] = "drop", NO_ICE
         used = table[table.verdict == "use"]
+        y, x = self.group.window([key])
         return {
             "items": self.group.items,  # first, because they mark the others as synthetic
             "scenes": table,
-            "cube": self.group.scenes.open_clear(used, self.group.window([key])),
+            "cube": select_clear(self.group.scenes.open_with_clouds(used).isel(y=y, x=x)),
             "masks": cube[["glacier", "stable"]].assign(background=image),
             "stack": velocity.assign_attrs(scenes=" ".join(cube.scene.values.tolist())),
         }

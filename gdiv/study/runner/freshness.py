@@ -16,9 +16,9 @@ from tqdm import tqdm
 from gdiv.base.contents import hash_with_parts, list_folder
 from gdiv.base.files import hash_file, hash_parts
 from gdiv.base.installation import shipped_path
-from gdiv.scenes.files.locations import stored_file
-from gdiv.scenes.grid import dictionary
-from gdiv.scenes.stac.collections import make_links_absolute, read_collection
+from gdiv.scenes.item_files import make_links_absolute, read_collection
+from gdiv.scenes.rasters import stored_file
+from gdiv.scenes.stac_items import dictionary
 from gdiv.study.bases.inputs import COMPANIONS
 from gdiv.study.claims import read_claims
 from gdiv.study.settings import NAMES
@@ -157,7 +157,7 @@ def _identify_scenes(study: Study) -> object:
     source = study.source
     path = study.companions / "items.json" if source.kind == "twin" else Path(source.path or "")
     try:
-        items = [dictionary(item) for item in read_collection(path)["features"]]
+        items = [dictionary(item) for item in read_collection(path)]
     except (OSError, ValueError, TypeError, KeyError, RecursionError):
         return hash_content(path)  # the notebook that reads it reports the fault
     bands = dict.fromkeys([source.image, source.mask or "", *sorted(source.colour.values())])

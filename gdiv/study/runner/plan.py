@@ -3,22 +3,21 @@
 A plan reads no pixels and writes no files. Only `training_device` imports PyTorch.
 """
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+import numpy as np
 import pandas as pd
-from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError, counted, requires
 from gdiv.base.parallel import count_cores
-from gdiv.catalog import CatalogError, Glacier, Profile, Source
-from gdiv.scenes.cube import COLOURS, SEPARATOR
-from gdiv.scenes.fetching.stack_cube import further_assets
-from gdiv.scenes.files.locations import access_note
-from gdiv.scenes.grid import dictionary, grid_of_items
-from gdiv.scenes.judging.verdicts import screen_scenes
+from gdiv.catalog import CatalogError, Profile, Source
+from gdiv.scenes.access import describe_access
+from gdiv.scenes.archive import find_items, suggest_sources
+from gdiv.scenes.archive_stack import ArchiveStack
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import most_scenes_of
+from gdiv.scenes.clearest import drop_without_partner
 from gdiv.scenes.pairs import choose_pairs, terrain_note
-from gdiv.scenes.stac.archive import SceneError, find_items, suggest_sources
-from gdiv.scenes.stac.assets import asset_bytes
 from gdiv.study.costs import SCENE_BYTES, estimate_size
 from gdiv.study.footprint import (
     count_study_threads,
@@ -29,9 +28,6 @@ from gdiv.study.footprint import (
 )
 from gdiv.study.opening import resolve_study
 
-#: Fraction of the cloud-free scenes that pass the inspection of their pixels. If between 40 % and
-#: all of them pass, the bytes read differ from the estimate by at most about 20 %.
-PASSING = 0.7
 #: Longest training that starts on a CPU without being asked for, seconds.
 MAX_CPU_SECONDS = 3600.0
 
@@ -39,7 +35,7 @@ MAX_CPU_SECONDS = 3600.0
 class Plan(NamedTuple):
     """Plan of a run. Bytes are approximate, and so are seconds, which are those of one core."""
 
-    #: From `gdiv.scenes.judging.verdicts.screen_scenes`.
+    #: From the items alone, as from `gdiv.judge_scenes`.
     scenes: pd.DataFrame
     #: Training and validation pairs, or the reason why there are none.
     pairs: dict[str, pd.DataFrame | str]
@@ -75,11 +71,10 @@ def plan_run(glacier: str, profile: str, source: str = "") -> Plan:
             f"--source earth-search"
         )
     items = find_items(archive, entry, entry.years.seasons)
-    table = screen_scenes(items, archive, entry)
-    try:
-        grid = grid_of_items(items, archive.image, entry)
-    except ValueError as error:
-        raise SceneError(str(error)) from None
+    grid = grid_of_items(items, archive.image, entry)
+    scenes = ArchiveStack(items, archive, entry, grid, np.broadcast_to(True, grid.shape.yx))
+    clear = 1 - scenes.table.cloud_cover.fillna(0) / 100
+    table = drop_without_partner(scenes.table.assign(clear=clear), entry)
     pixels = grid.width * grid.height
     pairs: dict[str, pd.DataFrame | str] = {}
     for name, wanted in entry.years.sets.items():
@@ -92,62 +87,23 @@ def plan_run(glacier: str, profile: str, source: str = "") -> Plan:
     used = int((table.verdict == "use").sum())
     matched = sum(len(each) for each in found.values())
     seconds = estimate_matching(pixels, matched, chosen)
-    notes = _notes(items, archive)
+    notes = _notes(scenes.files, archive)
     if absent := [year for year in entry.years.seasons if not (table.season_year == year).any()]:
         notes.append(f"no scene of {absent}; {suggest_sources(entry.years.seasons, archive)}")
     if entry.outline is None and archive.kind == "stac":
         notes.append("the catalog has no outline; save one as outline.geojson in the run's folder")
     notes.append(f"training: {describe_training(chosen)}")
     notes += [f"{name}: {note}" for name, each in found.items() if (note := terrain_note(each))]
-    read = _bytes_read(items, table, archive, entry, grid)
+    read = scenes.estimate_bytes(most_scenes_of(archive))[0]
     # The scenes of the stack are stored while it is solved.
-    layers = used + int(_in_stack(table).sum()) * (1 + len(further_assets(archive)))
+    layers = used + len(scenes.used) * len(scenes.bands)
     stored = pixels * layers * SCENE_BYTES + estimate_size(pixels, matched)
     return Plan(table, pairs, pixels, read, stored, seconds, notes, estimate_training(chosen, 1))
 
 
-def _bytes_read(
-    items: list[dict[str, Any]],
-    table: pd.DataFrame,
-    source: Source,
-    glacier: Glacier,
-    grid: GeoBox,
-) -> float:
-    """Bytes read to judge the scenes, to draw one, to store the usable ones, and for a stack."""
-    used = table.verdict == "use"
-    # Duplicates and scenes without a partner are dropped only after their pixels are read.
-    judged = used | table.reason.str.startswith(("duplicate", "no partner"))
-    chosen = [item for item, is_judged in zip(items, judged, strict=True) if is_judged]
-    if not chosen:
-        return 0.0
-    assets = {source.image, source.mask, *source.colour.values()}
-    size = {name: asset_bytes(chosen, name, source, grid) for name in assets if name}
-    mask = size.get(source.mask or "", 0)
-    cloud = table.cloud_cover.fillna(0)
-    clear = 1 - cloud / 100 if mask else cloud <= glacier.max_cloud
-    tiles = 1 + table.parts.fillna("").map(lambda parts: len(parts and parts.split(SEPARATOR)))
-    passes = (tiles * (judged + PASSING * clear * used)).sum()
-    colours = [size[name] for name in source.colour.values()]
-    picture = sum(colours) if len(colours) == len(COLOURS) and all(colours) else 0
-    stack = sum(size[name] for name in (source.image, *further_assets(source).values()))
-    stacked = tiles[_in_stack(table)].sum()
-    return float(passes * (size[source.image] + mask) + picture + stacked * stack)
-
-
-def _in_stack(table: pd.DataFrame) -> "pd.Series[bool]":
-    """Scenes that a stack reads: one per acquisition, whatever its clouds and partners."""
-    return (table.verdict == "use") | table.reason.str.startswith("no partner")
-
-
-def _notes(items: list[dict[str, Any]], source: Source) -> list[str]:
-    links = [
-        str(dictionary(asset).get("href"))
-        for item in items
-        for name, asset in dictionary(item.get("assets")).items()
-        if name in (source.image, source.mask)
-    ]
+def _notes(files: pd.DataFrame, source: Source) -> list[str]:
     notes = ["clouds, shadow and snow over the glacier are unknown until pixels are read"]
-    notes += sorted({note for link in links if (note := access_note(link))})
+    notes += sorted(set(map(describe_access, files.link, files.bucket)) - {""})
     if source.is_remote:
         notes.append("the bytes to read exclude outlines and elevation")
     if source.signing != "none":

@@ -16,7 +16,7 @@ from gdiv.base.contents import hash_once
 from gdiv.base.errors import StudyError
 from gdiv.base.files import locked, read_record, remove
 from gdiv.catalog import CatalogError, load_catalog
-from gdiv.scenes.files.locations import find_companion
+from gdiv.scenes.companions import find_companion
 from gdiv.scenes.grid import box_polygon
 from gdiv.scenes.outlines import read_inventory
 from gdiv.scenes.rgi import InventoryError, UnreadInventoryError

@@ -3,15 +3,38 @@
 import warnings
 from typing import Any
 
+import numpy as np
+import numpy.typing as npt
 import pandas as pd
 
-from gdiv.base.errors import listed
-from gdiv.scenes.fetching.archive_stack import MAX_UNREADABLE
-from gdiv.scenes.stac.archive import SceneError
-from gdiv.scenes.stac.items import read_id
+from gdiv.base.errors import SceneError, listed
+from gdiv.scenes.archive_stack import MAX_UNREADABLE
+from gdiv.scenes.stac_items import read_id
 
 #: Key of such scenes in the record of a result's inputs.
 UNREAD = "unread"
+
+
+def mark_unreadable(table: pd.DataFrame, stored: npt.ArrayLike) -> pd.DataFrame:
+    """Mark scenes that could not be read when the cube was written as dropped.
+
+    Parameters
+    ----------
+    table : pandas.DataFrame
+        Scene table from `gdiv.judge_scenes`.
+    stored : array_like of str
+        Identifiers in the stored cube, ``cube.scene.values``.
+
+    Returns
+    -------
+    pandas.DataFrame
+        Copy of the table; scenes with the verdict "use" that are not in the cube are dropped.
+    """
+    lost = (table.verdict == "use") & ~table.id.isin([str(name) for name in np.asarray(stored)])
+    return table.assign(
+        verdict=table.verdict.mask(lost, "drop"),
+        reason=table.reason.mask(lost, "could not be read in full"),
+    )
 
 
 def select_unread(scenes: pd.DataFrame) -> pd.DataFrame:

@@ -30,7 +30,7 @@ from dask.highlevelgraph import HighLevelGraph
 from tqdm import tqdm
 from zarr.codecs import BloscCodec, Crc32cCodec
 
-from gdiv.base.errors import requires
+from gdiv.base.errors import UnreachableError, requires
 from gdiv.base.escaping import read_csv, write_csv
 from gdiv.base.files import (
     ZARR_ROOT,
@@ -40,7 +40,6 @@ from gdiv.base.files import (
     redacted,
     remove,
     replacing,
-    retry,
     short_message,
     write_json,
 )
@@ -55,7 +54,9 @@ from gdiv.base.parallel import (
     single_blas_thread,
 )
 from gdiv.base.startup import return_freed_memory
-from gdiv.scenes.grid import dictionary, with_crs
+from gdiv.scenes.grid import with_crs
+from gdiv.scenes.rasters import DamageError
+from gdiv.scenes.stac_items import dictionary
 from gdiv.study.stored.cluster import connect
 from gdiv.study.stored.results import Kind, describe_damage, measure_size
 from gdiv.study.stored.run_record import zarr_target
@@ -336,7 +337,7 @@ def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delay
     """Make one task per scene, which stores it with the arguments `target` of ``to_zarr``.
 
     The store must have the variables. A task returns None, or the reason why its scene could not
-    be read in several attempts: one bad file must not end a long load.
+    be read: one bad file must not end a long load, but a failed request does.
     """
     scenes = _select_variables(dataset, "scene")
     is_large = scenes.nbytes > MAX_SCENE * dataset.sizes["scene"]
@@ -346,8 +347,10 @@ def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delay
         region = {"scene": slice(index, index + 1)}
         for group in groups:
             try:
-                scene = retry(partial(load_in_task, group.isel(region), READERS))
-            except (OSError, RuntimeError) as error:
+                scene = load_in_task(group.isel(region), READERS)
+            except UnreachableError:
+                raise
+            except (DamageError, OSError, RuntimeError) as error:
                 return f"could not be read ({short_message(error)})"
             scene.to_zarr(region=region, **target)
         return None

@@ -3,7 +3,11 @@ from .front_page import publish_page as publish_page
 from .live_map import open_layers as open_layers, show_map as show_map
 from .mean_maps import open_means as open_means, score_means as score_means
 from .paper_years import match_other_years as match_other_years
-from .pictures import show_speeds as show_speeds, show_verdicts as show_verdicts
+from .pictures import (
+    load_picture as load_picture,
+    show_speeds as show_speeds,
+    show_verdicts as show_verdicts,
+)
 from .publishing import publish_joint as publish_joint
 from .recipes import (
     open_labels as open_labels,

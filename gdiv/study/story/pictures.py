@@ -1,20 +1,21 @@
 """The figures that several notebooks of a study share."""
 
 import re
-import warnings
 from collections.abc import Mapping
+from contextlib import suppress
 
 import geopandas as gpd
 import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_figure
-from gdiv.base.files import short_message
 from gdiv.base.methods import method_label
 from gdiv.catalog import Source
 from gdiv.figures.rows import plot_scene_row, plot_speed_row
-from gdiv.scenes.stac.assets import load_asset
+from gdiv.scenes.clearest import load_bands
+from gdiv.scenes.rasters import DamageError
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 
@@ -73,21 +74,46 @@ def show_verdicts(study: Study, source: Source) -> None:
     source : gdiv.catalog.Source
         Archive of the scenes.
     """
-    items = {item.get("id"): item for item in study.open("items")}
-    scenes = study.open("scenes").dropna(subset="clear").sort_values("clear", ascending=False)
-    grid = study.grid.zoom_out(-(-max(study.grid.shape) // THUMBNAIL))
+    scenes = study.open("scenes").dropna(subset=["clear", "offset"])
+    scenes = scenes.sort_values("clear", ascending=False)
+    if scenes.empty:
+        return
+    cube = load_bands(study.open("items"), scenes, source, study.grid, [source.image])
+    step = -(-max(study.grid.shape) // THUMBNAIL)
+    images = cube.reflectance[:, 0, ::step, ::step]
     pictures = {}
     for verdict, group in reversed(list(scenes.groupby("verdict"))):
         spread = np.unique(np.linspace(0, len(group) - 1, EXAMPLES, dtype=int))
         for scene in group.iloc[spread].itertuples():
             reason = f"{scene.clear:.0%} clear" if verdict == "use" else scene.reason
             brief = escape_figure(re.split(r"[;:]| \(", reason)[0])
-            try:
-                numbers = load_asset([items[scene.id]], source, "image", grid)[0].compute()
-            except Exception as error:  # any reader may fail, and no result needs the picture
-                warnings.warn(f"no thumbnail of {scene.id}: {short_message(error)}", stacklevel=2)
-            else:
-                reflectance = numbers * source.scale + np.nan_to_num(scene.offset)
-                pictures[f"{str(scene.date)[:10]}\n{verdict}: {brief}"] = reflectance
-    if pictures:
-        study.figure("verdicts", plot_scene_row(pictures))
+            pictures[f"{str(scene.date)[:10]}\n{verdict}: {brief}"] = images.sel(
+                scene=scene.id
+            ).load()
+    study.figure("verdicts", plot_scene_row(pictures))
+
+
+def load_picture(study: Study, source: Source, scene: str) -> xr.DataArray:
+    """Load one scene as a picture.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has its ``items`` and ``scenes``.
+    source : gdiv.catalog.Source
+        Archive of the scenes.
+    scene : str
+        Identifier of the scene.
+
+    Returns
+    -------
+    xarray.DataArray
+        Reflectance in true colour, ``(y, x, band)``, or else that of the matched band, ``(y, x)``.
+    """
+    rows = study.open("scenes").query("id == @scene and verdict == 'use'")
+    colours = [source.colour.get(name, "") for name in ("red", "green", "blue")]
+    for bands in (colours, [source.image]):
+        cube = load_bands(study.open("items"), rows, source, study.grid, bands)
+        with suppress(DamageError):  # no result needs the colours
+            return cube.reflectance[0].transpose("y", "x", "band").squeeze().load()
+    raise StudyError(f"{scene} can no longer be read; run this notebook again")

@@ -10,7 +10,7 @@ from gdiv.base.errors import StudyError
 from gdiv.base.methods import method_label
 from gdiv.figures.rows import plot_speed_row
 from gdiv.raft.joint_labels import Labels, label_frames
-from gdiv.scenes.local.stack import open_stack
+from gdiv.scenes.folder_stack import open_stack
 from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
 from gdiv.twin.tongues import Tongue

@@ -6,7 +6,7 @@ from pathlib import Path
 import numpy as np
 from rasterio.transform import from_origin
 
-from gdiv.scenes.files.rasters import open_raster
+from gdiv.scenes.rasters import open_raster
 from gdiv.validation.real_data.swiss import CRS, write_bands
 
 BAND = "nir08"

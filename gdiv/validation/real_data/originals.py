@@ -15,9 +15,8 @@ from urllib3 import Retry
 from urllib3.exceptions import InvalidHeader
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import read_text, redacted, retry
-from gdiv.scenes.files.cache import ADVICE, CacheError
-from gdiv.scenes.files.locations import cache_folder
+from gdiv.base.files import cache_folder, read_text, redacted, retry
+from gdiv.scenes.fetch import ADVICE, CacheError
 
 REGISTRY = Path(__file__).with_name("originals.csv")
 HOST = "https://raw.githubusercontent.com"

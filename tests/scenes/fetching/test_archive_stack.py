@@ -9,14 +9,14 @@ import pandas as pd
 import pytest
 import rasterio
 import shapely
+from gdiv.scenes.files.cache import write_arrays
 from small_world import locate, write_scene, write_scenes
 
-from gdiv.base.errors import LIMITS, LimitError
+from gdiv.base.errors import LIMITS, LimitError, SceneError
 from gdiv.catalog import Season
-from gdiv.scenes.fetching.by_place import recent_years
-from gdiv.scenes.fetching.stack_cube import find_useless
-from gdiv.scenes.files.cache import CacheError, write_arrays
-from gdiv.scenes.stac.archive import SceneError
+from gdiv.scenes.by_place import recent_years
+from gdiv.scenes.choose import find_useless
+from gdiv.scenes.fetch import CacheError
 from gdiv.study.by_name import load_planned, open_glacier
 from gdiv.study.glacier_plan import plan_glacier
 

@@ -2,11 +2,12 @@
 
 import numpy as np
 import pytest
+from gdiv.scenes.files.bands import has_name, list_bands
 from moving_scenes import DATES, GRID, MOTION, cube, render, study_images
 
 import gdiv
-from gdiv.scenes.files.bands import band_names, find_band, has_name, list_bands
-from gdiv.scenes.files.rasters import PairError
+from gdiv.base.errors import InputError
+from gdiv.scenes.sensors import band_names, find_band
 
 FORMS = {
     "plain": cube,
@@ -53,7 +54,7 @@ def test_one_netcdf_file_may_hold_all_times_bands_and_masks(tmp_path):
     red = gdiv.open_pair(file, file, dates=DATES, band="red")
     assert np.array_equal(red.reference, render() // 2)
     for dates in (None, (DATES[0], "2021-08-04")):
-        with pytest.raises(PairError, match=r"2020-08-03, 2021-08-03.*--dates"):
+        with pytest.raises(InputError, match=r"2020-08-03, 2021-08-03.*--dates"):
             gdiv.open_pair(file, file, dates=dates)
     items, _, read = study_images(tmp_path, grid=GRID)
     assert np.array_equal(read, images) and len({item["id"] for item in items}) == 2
@@ -63,11 +64,11 @@ def test_one_netcdf_file_may_hold_all_times_bands_and_masks(tmp_path):
 def test_axes_that_cannot_be_identified_are_refused(tmp_path):
     contradictory = with_axes(cube("a", "b")).rename(a="x", b="y")
     for images in (cube("a", "b"), contradictory):
-        with pytest.raises(PairError, match=r"dimensions .*which is x .*image.rename"):
+        with pytest.raises(InputError, match=r"dimensions .*which is x .*image.rename"):
             gdiv.open_pair(images[0], images[1])
     for images in (cube().transpose("y", "x", "time"), cube("a", "b").transpose("time", "b", "a")):
         images.to_dataset(name="B08").to_netcdf(tmp_path / "a.nc")
-        with pytest.raises(PairError, match=r"dimensions of a.nc .*y and x; rename"):
+        with pytest.raises(InputError, match=r"dimensions of a.nc .*y and x; rename"):
             gdiv.open_pair(tmp_path / "a.nc", tmp_path / "a.nc", dates=DATES)
 
 

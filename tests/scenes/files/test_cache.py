@@ -5,7 +5,6 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
-
 from gdiv.scenes.files.cache import read_array, write_arrays
 
 

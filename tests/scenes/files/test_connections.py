@@ -9,7 +9,7 @@ from local_archive import judge_from
 from stac_server import Handler, StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes.cube import load_cube
+from gdiv.scenes.clearest import load_cube
 from gdiv.study.stored.writing import write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits")

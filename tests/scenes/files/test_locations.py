@@ -6,15 +6,15 @@ import json
 import numpy as np
 import pytest
 import rasterio
+from gdiv.scenes.stac.assets import load_asset
 from local_archive import judge, judge_from
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes.cube import load_cube
+from gdiv.scenes.access import bucket_options
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.clearest import load_cube
 from gdiv.scenes.elevation import read_elevation
-from gdiv.scenes.files.locations import bucket_options
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.stac.assets import load_asset
 
 pytestmark = pytest.mark.usefixtures("short_waits")
 

@@ -3,10 +3,14 @@
 import numpy as np
 import pytest
 from affine import Affine
+from gdiv.scenes.files.rasters import find_fill, utm_code
+from gdiv.scenes.files.reprojection import PixelError
 from odc.geo.geobox import GeoBox
 
-from gdiv.scenes.files.rasters import GridError, crs_name, find_fill, metric_grid, utm_code
-from gdiv.scenes.files.reprojection import PixelError, read_grid
+from gdiv.base.errors import InputError
+from gdiv.scenes.grid import crs_name
+from gdiv.scenes.placing import metric_grid
+from gdiv.scenes.stac_items import read_grid
 
 
 def grid(crs, transform):
@@ -58,7 +62,7 @@ def test_degrees_become_pixels_of_their_north_south_size(longitude, latitude, ep
 def test_a_projection_without_a_position_is_rejected():
     """Drone mosaics are sometimes delivered like this."""
     local = 'LOCAL_CS["site",UNIT["metre",1],AXIS["X",EAST],AXIS["Y",NORTH]]'
-    with pytest.raises(GridError, match="no position on the Earth; georeference it"):
+    with pytest.raises(InputError, match="no position on the Earth; georeference it"):
         metric_grid(grid(local, (1, 0, 0, 0, -1, 0)))
 
 

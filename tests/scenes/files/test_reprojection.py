@@ -3,19 +3,15 @@
 import numpy as np
 import pytest
 from affine import Affine
+from gdiv.scenes.files.reprojection import PixelError, load_aligned, locate_pixels
+from gdiv.scenes.stac.items import RESAMPLED
 from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 from rasters import write_geotiff
 from tiles import TEXTURE_ERROR, make_item, read_joined, texture, write_tile
 
-from gdiv.scenes.files.reprojection import (
-    PixelError,
-    describe_difference,
-    load_aligned,
-    locate_pixels,
-)
-from gdiv.scenes.stac.items import RESAMPLED
+from gdiv.scenes.placing import describe_difference
 
 STUDY = GeoBox((20, 20), Affine(10, 0, 3e5, 0, -10, 5e6), "EPSG:32632")
 

@@ -5,13 +5,13 @@ import pyproj
 import pytest
 import rasterio
 from affine import Affine
+from gdiv.scenes.files.reprojection import load_aligned, read_aligned
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 from rasters import write_geotiff
 from stac_server import StacServer
 
-from gdiv.scenes.files.rasters import REMOTE_OPTIONS
-from gdiv.scenes.files.reprojection import load_aligned, read_aligned
+from gdiv.scenes.rasters import REMOTE_OPTIONS
 
 #: A transverse Mercator projection without an EPSG code.
 CRS = pyproj.CRS.from_proj4("+proj=tmerc +lon_0=7.646 +k=0.9996 +datum=WGS84 +units=m").to_wkt()

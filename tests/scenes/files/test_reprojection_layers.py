@@ -15,16 +15,16 @@ import pytest
 import rasterio
 import rioxarray
 from affine import Affine
+from gdiv.scenes.files import reprojection
+from gdiv.scenes.local.image import open_lazily
 from moving_scenes import DATES, GRID, ICE, LEFT, MOTION, TOP, render, study_images, write
 from odc.geo.geobox import GeoBox
 from rasterio.control import GroundControlPoint
 from rasterio.windows import Window
 
 import gdiv
-from gdiv.base.errors import LimitError
-from gdiv.scenes.files import reprojection
-from gdiv.scenes.files.rasters import PairError, metric_grid
-from gdiv.scenes.local.image import open_lazily
+from gdiv.base.errors import InputError, LimitError
+from gdiv.scenes.placing import metric_grid
 
 pytestmark = pytest.mark.filterwarnings("ignore:resampled the")
 
@@ -187,7 +187,7 @@ def test_advised_commands_are_installed_and_can_be_pasted(has_points, tmp_path):
     place = {"gcps": points, "crs": "EPSG:32632"} if has_points else {"transform": GRID.affine}
     with rasterio.open(file, "w", "GTiff", 96, 96, 1, dtype="uint16", **place) as out:
         out.write(render(), 1)
-    with pytest.raises(PairError, match=": rio ") as error:
+    with pytest.raises(InputError, match=": rio ") as error:
         open_image(file)
     arguments = shlex.split(str(error.value).partition(": rio ")[2])
     subprocess.run([Path(sys.executable).with_name("rio"), *arguments], cwd=tmp_path, check=True)

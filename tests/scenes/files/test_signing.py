@@ -1,13 +1,14 @@
 """A token service that refuses or hangs ends the run soon, and no scene is dropped for it."""
 
 import pytest
+from gdiv.scenes.files import signing
 from local_archive import judge, judge_from, make_source
 from planetary_computer.settings import Settings
 from stac_server import StacServer
 
-from gdiv.scenes.cube import load_cube
-from gdiv.scenes.files import signing
-from gdiv.scenes.stac.archive import UnreachableError, find_items
+from gdiv.base.errors import UnreachableError
+from gdiv.scenes.archive import find_items
+from gdiv.scenes.clearest import load_cube
 from gdiv.study.stored.writing import write_dataset
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("short_waits")]

@@ -2,15 +2,15 @@
 
 import numpy as np
 import pytest
+from gdiv.scenes.judging import metadata
+from gdiv.scenes.judging.pixels import Inspection
+from gdiv.scenes.stac.collections import local_path
+from gdiv.scenes.stac.items import parse_item
 from local_archive import judge
 from places import file_source
 from tiles import make_candidate
 
 from gdiv.scenes import cube
-from gdiv.scenes.judging import metadata
-from gdiv.scenes.judging.pixels import Inspection
-from gdiv.scenes.stac.collections import local_path
-from gdiv.scenes.stac.items import parse_item
 
 
 def test_scenes_of_another_tile_or_without_position_are_dropped(glacier, twin):

@@ -4,13 +4,13 @@ import numpy as np
 import pytest
 import rasterio
 from flavours import write_flavour
+from gdiv.scenes.judging import pixels
+from gdiv.scenes.stac.items import parse_item
 from local_archive import judge_from
 from rasterio.errors import RasterioIOError
 from stac_server import StacServer
 
-from gdiv.scenes.files.rasters import REMOTE_OPTIONS, open_raster
-from gdiv.scenes.judging import pixels
-from gdiv.scenes.stac.items import parse_item
+from gdiv.scenes.rasters import REMOTE_OPTIONS, open_raster
 
 pytestmark = pytest.mark.usefixtures("short_waits")
 

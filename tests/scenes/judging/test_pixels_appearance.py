@@ -8,7 +8,7 @@ from real_sets import need_set
 from scipy import ndimage
 
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes.judging.pixels import judge_appearance, sample_glacier
+from gdiv.scenes.clearest import judge_appearance, sample_glacier
 
 SIDE = 96
 

@@ -8,6 +8,9 @@ import pytest
 import rasterio
 import rasterio.vrt
 from affine import Affine
+from gdiv.scenes.judging import tiles as mosaics
+from gdiv.scenes.stac import archive
+from gdiv.scenes.stac.items import PARTS, RESAMPLED
 from local_archive import judge
 from odc.geo.geobox import GeoBox
 from places import file_source
@@ -15,9 +18,6 @@ from tiles import TEXTURE_ERROR, make_candidate, read_joined, texture, write_til
 
 from gdiv.catalog import load_catalog
 from gdiv.scenes import cube
-from gdiv.scenes.judging import tiles as mosaics
-from gdiv.scenes.stac import archive
-from gdiv.scenes.stac.items import PARTS, RESAMPLED
 
 GRID = GeoBox((400, 600), Affine(10, 0, 700000, 0, -10, 5080000), "EPSG:32632")
 WEST, EAST = (1, 45.0, 2, 46.0), (1.9, 45.0, 3, 46.0)

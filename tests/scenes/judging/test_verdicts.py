@@ -4,12 +4,12 @@ import copy
 import json
 
 import pytest
+from gdiv.scenes.judging import verdicts
+from gdiv.scenes.stac import archive
 from local_archive import judge
 from places import file_source
 
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.judging import verdicts
-from gdiv.scenes.stac import archive
+from gdiv.scenes.by_place import grid_of_items
 
 
 def test_each_fault_is_reported_as_a_reason(twin):

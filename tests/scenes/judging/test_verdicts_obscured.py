@@ -9,8 +9,8 @@ import gdiv
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes.best_pairs import choose_best_sets
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.local.folder_items import write_items
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.folder_items import write_items
 from gdiv.study.opening import resolve_source
 
 #: Snow-covered fraction of each synthetic scene.

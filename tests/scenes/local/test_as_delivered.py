@@ -8,13 +8,13 @@ import pandas as pd
 import pytest
 import shapely
 from affine import Affine
+from gdiv.scenes.local.folder import read_folder
 from known_flow import make_channel
 from rasters import write_geotiff
 
 import gdiv
+from gdiv.base.errors import InputError
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes.files.rasters import PairError
-from gdiv.scenes.local.folder import FolderError, read_folder
 
 pytestmark = pytest.mark.slow
 GRID = Affine(10, 0, 500_000, 0, -10, 5_090_000)
@@ -58,9 +58,9 @@ def test_the_tiles_of_an_acquisition_are_joined(tmp_path, tiles, packed):
 def test_bands_of_unknown_names_are_not_taken_for_tiles(tmp_path):
     for name in ("first", "second"):
         put(tmp_path / f"{DAYS[0]}_{name}.tif")
-    with pytest.raises(FolderError, match="--bands"):
+    with pytest.raises(InputError, match="--bands"):
         read_folder(tmp_path)
-    with pytest.raises(PairError, match="--bands"):
+    with pytest.raises(InputError, match="--bands"):
         gdiv.open_pair(tmp_path, tmp_path, dates=DAYS)
 
 
@@ -123,7 +123,7 @@ def test_containers_get_advice_that_works(tmp_path, name):
     (tmp_path / name).parent.mkdir(exist_ok=True)
     (tmp_path / name).touch()
     for source in (tmp_path, tmp_path / name.split("/")[0]):
-        with pytest.raises(FolderError, match="xarray"):
+        with pytest.raises(InputError, match="xarray"):
             read_folder(source)
 
 

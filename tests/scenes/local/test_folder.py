@@ -6,13 +6,6 @@ import shutil
 import numpy as np
 import pytest
 import rasterio
-from local_archive import judge
-from places import file_source
-from rasterio.control import GroundControlPoint
-from rasterio.enums import ColorInterp
-
-from gdiv.scenes import pairs
-from gdiv.scenes.grid import grid_of_items
 from gdiv.scenes.local import (
     folder,
     folder_items,
@@ -20,7 +13,14 @@ from gdiv.scenes.local import (
 )
 from gdiv.scenes.stac import archive
 from gdiv.scenes.stac.assets import load_asset
-from gdiv.scenes.stac.collections import adapt_to_items
+from local_archive import judge
+from places import file_source
+from rasterio.control import GroundControlPoint
+from rasterio.enums import ColorInterp
+
+from gdiv.scenes import pairs
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.item_files import adapt_to_items
 
 
 @pytest.mark.slow
@@ -168,7 +168,7 @@ def read_image(tmp_path):
 @pytest.mark.filterwarnings("ignore::rasterio.errors.NotGeoreferencedWarning")
 def test_unusable_files_raise_an_error_that_names_file_and_remedy(name, changed, message, tmp_path):
     write(tmp_path / name, **changed)
-    with pytest.raises(folder.FolderError, match=message) as error:
+    with pytest.raises(folder.InputError, match=message) as error:
         folder_items.write_items(tmp_path)
     assert "contains no" in str(error.value) or name in str(error.value)
     assert not (tmp_path / "items.json").exists()
@@ -190,7 +190,7 @@ def test_an_item_collection_of_another_program_is_not_overwritten(tmp_path):
     assert folder_items.write_items(tmp_path) == path, "gdiv's own file is replaced"
     theirs = {"type": "FeatureCollection", "features": []}
     path.write_text(json.dumps(theirs))
-    with pytest.raises(folder.FolderError, match="was not written by gdiv"):
+    with pytest.raises(folder.InputError, match="was not written by gdiv"):
         folder_items.write_items(tmp_path)
     assert json.loads(path.read_text()) == theirs
 
@@ -200,7 +200,7 @@ def test_all_faults_are_listed_at_once(tmp_path):
     write(tmp_path / "b_20200731.tif", count=3)
     (tmp_path / "c_20200801.tif").write_bytes(b"II*\0broken")
     write(tmp_path / "d_20200802.tif", ("red", "nir"), count=2)
-    with pytest.raises(folder.FolderError, match="3 problems with the 4 files") as error:
+    with pytest.raises(folder.InputError, match="3 problems with the 4 files") as error:
         folder_items.write_items(tmp_path)
     for name in (
         "a.tif has no date",
@@ -211,14 +211,14 @@ def test_all_faults_are_listed_at_once(tmp_path):
 
 
 def test_a_missing_folder_raises_an_error(tmp_path):
-    with pytest.raises(folder.FolderError, match="nosuch does not exist"):
+    with pytest.raises(folder.InputError, match="nosuch does not exist"):
         folder_items.write_items(tmp_path / "nosuch")
 
 
 def test_scenes_with_equal_time_and_position_are_rejected_but_tiles_are_not(tmp_path):
     for band in ("B03", "B04"):
         write(tmp_path / f"S2_20200731_{band}.tif")
-    with pytest.raises(folder.FolderError, match=r"B03.tif, .*B04.tif .*same time.*--bands"):
+    with pytest.raises(folder.InputError, match=r"B03.tif, .*B04.tif .*same time.*--bands"):
         folder_items.write_items(tmp_path)
     write(tmp_path / "S2_20200731_B08.tif")
     assert describe(tmp_path).name == "S2_20200731_B08.tif", "near infrared is the default"
@@ -292,9 +292,7 @@ def test_images_with_ground_control_points_alone_are_rejected_with_a_remedy(tmp_
         for column in (0, 8)
     ]
     write(tmp_path / "s1_20200731.tif", gcps=points, crs="EPSG:4326", transform=None)
-    with pytest.raises(
-        folder.FolderError, match="control points; .*rio warp.*--dst-crs EPSG:32632"
-    ):
+    with pytest.raises(folder.InputError, match="control points; .*rio warp.*--dst-crs EPSG:32632"):
         describe(tmp_path)
 
 
@@ -320,9 +318,9 @@ def test_the_band_is_chosen_by_number_or_name(tmp_path):
     assert describe(tmp_path).band == 4
     assert describe(tmp_path, "2").band == 2
     assert describe(tmp_path, "red").band == 3
-    with pytest.raises(folder.FolderError, match="no band 5 among"):
+    with pytest.raises(folder.InputError, match="no band 5 among"):
         describe(tmp_path, "5")
-    with pytest.raises(folder.FolderError, match=r"swir .*1 Blue, 2 Green.*--bands"):
+    with pytest.raises(folder.InputError, match=r"swir .*1 Blue, 2 Green.*--bands"):
         describe(tmp_path, "swir")
 
 
@@ -347,7 +345,7 @@ def test_a_table_beside_the_scenes_gives_dates_and_orbits(tmp_path):
     item = json.loads(folder_items.write_items(tmp_path).read_text())["features"][0]
     assert item["properties"]["sat:relative_orbit"] == 108
     (tmp_path / "scenes.csv").write_text("sensor,date\nfirst.tif,2020-07-31\n")
-    with pytest.raises(folder.FolderError, match=r"column file; .*sensor, date; add one"):
+    with pytest.raises(folder.InputError, match=r"column file; .*sensor, date; add one"):
         describe(tmp_path)
 
 
@@ -371,7 +369,7 @@ def test_tables_of_spreadsheets_are_read(text, encoding, tmp_path):
 def test_ambiguous_dates_of_a_table_are_rejected(date, tmp_path):
     write(tmp_path / "first.tif")
     (tmp_path / "scenes.csv").write_text(f"file,date\nfirst.tif,{date}\n")
-    with pytest.raises(folder.FolderError, match="write it as YYYY-MM-DD"):
+    with pytest.raises(folder.InputError, match="write it as YYYY-MM-DD"):
         describe(tmp_path)
 
 

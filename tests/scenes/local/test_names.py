@@ -7,14 +7,14 @@ from pathlib import Path
 import numpy as np
 import pytest
 import rasterio.shutil
+from gdiv.scenes.files.bands import has_name
+from gdiv.scenes.local.folder import describe_files, read_folder
+from gdiv.scenes.local.names import scene_name
+from gdiv.scenes.stac.assets import classify
 from moving_scenes import DATES, GRID, cube, render, study_images, write
 
 import gdiv
-from gdiv.scenes.files.bands import has_name
-from gdiv.scenes.local.folder import describe_files, read_folder
-from gdiv.scenes.local.folder_items import format_fates, format_files
-from gdiv.scenes.local.names import scene_name
-from gdiv.scenes.stac.assets import classify
+from gdiv.scenes.folder_items import format_fates, format_files
 
 DAYS = [date.replace("-", "") for date in DATES]
 

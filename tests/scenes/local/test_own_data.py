@@ -10,15 +10,15 @@ import shapely
 import stackstac
 import xarray as xr
 from affine import Affine
+from gdiv.scenes.local import own_grid
 from moving_scenes import DATES, GRID, ICE, MOTION, render, write
 from odc.geo.geobox import GeoBox
 
 import gdiv
-from gdiv.scenes.files.rasters import PairError
+from gdiv.base.errors import InputError
 from gdiv.scenes.grid import pixel_centres, with_crs
-from gdiv.scenes.local import own_grid
-from gdiv.scenes.local.own_data import restore_order, standardise_cube
-from gdiv.stack.product import StackError
+from gdiv.scenes.own_cube import restore_order, standardise_cube
+from gdiv.stack.product import InputError
 
 TIMES = pd.DatetimeIndex(DATES) + pd.Timedelta(hours=10)
 NUMBERS = np.stack([render(), render(moved=True)])
@@ -315,7 +315,7 @@ def test_an_assumption_is_stated(cube, masks, message):
     ],
 )
 def test_the_rest_is_refused_by_name(cube, masks, message):
-    with pytest.raises(StackError, match=message):
+    with pytest.raises(InputError, match=message):
         gdiv.velocity_from_stack(cube(), masks and masks())
 
 
@@ -384,7 +384,7 @@ def test_a_cube_of_odc_stac_goes_in_as_it_is(items):
 def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
     scenes = in_unit(images().sortby("y"), 1000, "km").drop_vars("time")
     pair = xr.Dataset({"reference": scenes[0], "secondary": scenes[1]})
-    with pytest.raises(PairError, match="needs the attributes reference_date"):
+    with pytest.raises(InputError, match="needs the attributes reference_date"):
         gdiv.velocity_from_pair(pair)
     pair.attrs = {"reference_date": TIMES[0].tz_localize("UTC"), "secondary_date": DATES[1]}
     masks = {"glacier": mask(), "stable": xr.zeros_like(mask())}  # the whole texture moves
@@ -394,9 +394,9 @@ def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
     assert [ice.vx.median(), ice.vy.median()] == pytest.approx(MOTION, abs=1)
     np.testing.assert_allclose(velocity.y, AXES["y"][::-1], rtol=0, atol=1e-6)
     assert np.array_equal(velocity["flags"] & 16 == 0, MASK[::-1])
-    with pytest.raises(PairError, match="outline is a DataArray; .* goes into masks="):
+    with pytest.raises(InputError, match="outline is a DataArray; .* goes into masks="):
         gdiv.open_pair(*images(), outline=mask())
-    with pytest.raises(PairError, match=r"two scenes.* 3; .*cube.isel"):
+    with pytest.raises(InputError, match=r"two scenes.* 3; .*cube.isel"):
         gdiv.velocity_from_pair(
             images()[[0, 1, 1]].assign_coords(time=pd.date_range("2020", periods=3))
         )

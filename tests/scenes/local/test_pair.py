@@ -18,8 +18,8 @@ from rasterio.transform import from_origin
 from rasters import write_geotiff
 
 import gdiv
-from gdiv.scenes.files.rasters import PairError
-from gdiv.scenes.local.image import orbit_in_tags
+from gdiv.base.errors import InputError
+from gdiv.scenes.sensors import orbit_in_tags
 
 DATES = ("2020-08-01", "2021-08-01")
 GRID = GeoBox((80, 96), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
@@ -118,7 +118,7 @@ def test_coordinates_in_kilometres_are_converted_or_refused_with_the_remedy(tmp_
         image[axis] = (axis, image[axis].values / 1000, {"units": "km"})
     image.to_netcdf(tmp_path / "nir.nc")
     assert gdiv.open_pair(image, image, dates=DATES).attrs["spacing"] == pytest.approx(10)
-    with pytest.raises(PairError, match=r"in km.*in metres; .*assign_coords") as error:
+    with pytest.raises(InputError, match=r"in km.*in metres; .*assign_coords") as error:
         gdiv.open_pair(tmp_path / "nir.nc", tmp_path / "nir.nc", dates=DATES)
     remedy = str(error.value).partition(" with ")[2]
     cured = eval(remedy, {"image": image})
@@ -137,7 +137,7 @@ def test_folders_of_products_are_images(tmp_path):
     assert (pair.reference == 2).all() and pair.attrs["reference_date"] == "2020-08-03T10:20:31"
     assert (gdiv.open_pair(*products, band="B04").secondary == 1).all()
     (tmp_path / "empty").mkdir()
-    with pytest.raises(PairError, match=r"empty .*no GeoTIFF.*; pass the file"):
+    with pytest.raises(InputError, match=r"empty .*no GeoTIFF.*; pass the file"):
         gdiv.open_pair(tmp_path / "empty", products[1])
 
 
@@ -146,15 +146,15 @@ def test_dask_arrays_and_series_of_shapes_are_accepted():
     ice = gpd.GeoSeries([shapely.box(340300, 5089400, 340600, 5089700)], crs=32632)
     pair = gdiv.open_pair(*images, geobox=GRID, dates=DATES, outline=ice)
     assert pair.glacier.sum() == 900
-    with pytest.raises(PairError, match="a shape without a CRS; pass a GeoDataFrame"):
+    with pytest.raises(InputError, match="a shape without a CRS; pass a GeoDataFrame"):
         gdiv.open_pair(*images, geobox=GRID, dates=DATES, outline=ice.iloc[0])
-    with pytest.raises(PairError, match="a Dataset has several variables; choose one"):
+    with pytest.raises(InputError, match="a Dataset has several variables; choose one"):
         gdiv.open_pair(pair, pair)
 
 
 def test_ambiguous_dates_are_rejected():
     """Pandas reads 03/08/2020 as 8 March."""
-    with pytest.raises(PairError, match=r"'03/08/2020' .*2020-08-03 or 2020-03-08.*--dates"):
+    with pytest.raises(InputError, match=r"'03/08/2020' .*2020-08-03 or 2020-03-08.*--dates"):
         gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=("03/08/2020", "03/08/2021"))
 
 
@@ -181,7 +181,7 @@ VALUES = np.ones((80, 96), np.float32)
 def test_images_that_do_not_overlap_are_rejected(tmp_path, change):
     first = write_image(tmp_path / "a_20200801.tif", VALUES)
     second = write_image(tmp_path / "b_20210801.tif", VALUES, **change)
-    with pytest.raises(PairError, match="do not overlap"):
+    with pytest.raises(InputError, match="do not overlap"):
         gdiv.open_pair(first, second)
 
 
@@ -211,32 +211,32 @@ def test_the_band_is_near_infrared_unless_named(tmp_path):
     assert (gdiv.open_pair(*files, band=1).reference == 1).all()
     with rasterio.open(files[1], "r+") as file:
         file.descriptions = (None, None)
-    with pytest.raises(PairError, match=r"only one .*near infrared; .*--bands"):
+    with pytest.raises(InputError, match=r"only one .*near infrared; .*--bands"):
         gdiv.open_pair(*files)
     with pytest.warns(UserWarning, match=r"first one .*; choose another.*--bands"):
         assert (gdiv.open_pair(files[1], files[1], dates=DATES).reference == 1).all()
     assert (gdiv.open_pair(*files, band=2).reference == 2).all()
-    with pytest.raises(PairError, match=r"swir .*1 Red, 2 NIR; .*--bands"):
+    with pytest.raises(InputError, match=r"swir .*1 Red, 2 NIR; .*--bands"):
         gdiv.open_pair(*files, band="swir")
 
 
 def test_missing_dates_files_bands_and_grids_raise_an_error_that_names_them(files, tmp_path):
     undated = write_image(tmp_path / "scene.tif", VALUES)
-    with pytest.raises(PairError, match=r"scene.tif has no date in its name; give dates="):
+    with pytest.raises(InputError, match=r"scene.tif has no date in its name; give dates="):
         gdiv.open_pair(files[0], undated)
-    with pytest.raises(PairError, match="must be earlier"):
+    with pytest.raises(InputError, match="must be earlier"):
         gdiv.open_pair(*files[::-1])
-    with pytest.raises(PairError, match="both images are dated 2020-08-01; give dates="):
+    with pytest.raises(InputError, match="both images are dated 2020-08-01; give dates="):
         gdiv.open_pair(files[0], files[0])
-    with pytest.raises(PairError, match=r"nothing.tif cannot be read"):
+    with pytest.raises(InputError, match=r"nothing.tif cannot be read"):
         gdiv.open_pair(tmp_path / "nothing.tif", files[1])
-    with pytest.raises(PairError, match="no band 4 among 1;"):
+    with pytest.raises(InputError, match="no band 4 among 1;"):
         gdiv.open_pair(*files, band=4)
-    with pytest.raises(PairError, match="arrays need a grid"):
+    with pytest.raises(InputError, match="arrays need a grid"):
         gdiv.open_pair(VALUES, VALUES, dates=DATES)
-    with pytest.raises(PairError, match="arrays have no dates"):
+    with pytest.raises(InputError, match="arrays have no dates"):
         gdiv.open_pair(VALUES, VALUES, geobox=GRID)
-    with pytest.raises(PairError, match=r"outline .*not be read.*check its path"):
+    with pytest.raises(InputError, match=r"outline .*not be read.*check its path"):
         gdiv.open_pair(*files, outline=tmp_path / "missing.gpkg")
 
 
@@ -273,7 +273,7 @@ def test_parts_of_data_arrays_are_accepted_unless_they_have_gaps():
     image = odc.geo.xr.wrap_xr(np.random.default_rng(0).normal(size=(80, 96)), grid)
     part = image[20:, 13:]
     assert gdiv.open_pair(part, part, dates=DATES).sizes == {"y": 60, "x": 83}
-    with pytest.raises(PairError, match=r"DataArray .*not evenly spaced; .*reindex"):
+    with pytest.raises(InputError, match=r"DataArray .*not evenly spaced; .*reindex"):
         gdiv.open_pair(image, image.drop_isel(y=[40, 41]), dates=DATES)
 
 
@@ -283,7 +283,7 @@ def test_images_with_a_crs_but_no_positions_are_rejected(tmp_path):
     numbered = array.assign_coords(y=np.arange(80), x=np.arange(96))
     file = write_image(tmp_path / "a.tif", VALUES, transform=Affine.identity())
     for image in (array, numbered, file):
-        with pytest.raises(PairError, match="no positions in metres; assign"):
+        with pytest.raises(InputError, match="no positions in metres; assign"):
             gdiv.open_pair(image, image, dates=DATES)
 
 
@@ -304,7 +304,7 @@ def test_images_without_common_data_are_rejected():
     left, right = VALUES.copy(), VALUES.copy()
     left[:, 40:] = 0
     right[:, :40] = 0
-    with pytest.raises(PairError, match=r"no pixel .*; check their band"):
+    with pytest.raises(InputError, match=r"no pixel .*; check their band"):
         gdiv.open_pair(left, right, geobox=GRID, dates=DATES)
 
 
@@ -325,7 +325,7 @@ def test_files_without_a_usable_image_are_named(shape, band, message, tmp_path):
         write_image(tmp_path / f"{year}-08-01.tif", np.ones(shape, np.uint16))
         for year in (2020, 2021)
     ]
-    with pytest.raises(PairError, match=rf"2020-08-01\.tif has {message}"):
+    with pytest.raises(InputError, match=rf"2020-08-01\.tif has {message}"):
         gdiv.open_pair(*files, band=band)
 
 
@@ -346,7 +346,7 @@ def test_files_in_an_archive_are_read_by_the_name_that_gdal_gives_them(files, tm
             packed.write(file, file.name)
     pair = gdiv.open_pair(*(f"/vsizip/{archive}/{file.name}" for file in files))
     xr.testing.assert_equal(pair, gdiv.open_pair(*files))
-    with pytest.raises(PairError, match="scenes.zip contains 2 images .*; pass one of them"):
+    with pytest.raises(InputError, match="scenes.zip contains 2 images .*; pass one of them"):
         gdiv.open_pair(archive, files[1])
 
 
@@ -356,9 +356,9 @@ def test_complex_numbers_and_palettes_are_rejected_as_in_a_folder(files):
     with rasterio.open(coloured, "r+") as file:
         file.write_colormap(1, {0: (0, 0, 0, 255), 1: (9, 9, 9, 255)})
     for file, message in ((radar, "complex numbers"), (coloured, "a colour palette")):
-        with pytest.raises(PairError, match=f"{file.name} has {message}"):
+        with pytest.raises(InputError, match=f"{file.name} has {message}"):
             gdiv.open_pair(file, files[1])
-    with pytest.raises(PairError, match=r"array .*real numbers.*complex64"):
+    with pytest.raises(InputError, match=r"array .*real numbers.*complex64"):
         gdiv.open_pair(VALUES.astype(np.complex64), VALUES, geobox=GRID, dates=DATES)
 
 
@@ -373,10 +373,10 @@ def test_images_are_comparable_if_one_crs_lacks_its_datum():
     "dates", [(20200801, 20210801), np.array([2020, 2021]), (None, "2021-08-01"), ("x", "y")]
 )
 def test_invalid_dates_are_rejected(dates):
-    with pytest.raises(PairError, match="is not a date; give dates="):
+    with pytest.raises(InputError, match="is not a date; give dates="):
         gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=dates)
     for single in (("2020-08-01",), "2020-08-01"):
-        with pytest.raises(PairError, match=r"two dates .* 1; give dates="):
+        with pytest.raises(InputError, match=r"two dates .* 1; give dates="):
             gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=single)
 
 
@@ -390,12 +390,12 @@ def test_invalid_dates_are_rejected(dates):
 )
 def test_an_outline_without_a_polygon_within_the_images_is_rejected(files, geometry):
     outline = gpd.GeoDataFrame(geometry=[geometry], crs=32632)
-    with pytest.raises(PairError, match=r"no polygon within.*CRS|LineString .*; convert"):
+    with pytest.raises(InputError, match=r"no polygon within.*CRS|LineString .*; convert"):
         gdiv.open_pair(*files, outline=outline)
 
 
 def test_a_negative_margin_is_rejected(files):
-    with pytest.raises(PairError, match="at least 0 m, got -50"):
+    with pytest.raises(InputError, match="at least 0 m, got -50"):
         gdiv.open_pair(*files, margin=-50)
 
 
@@ -407,7 +407,7 @@ def test_a_margin_that_leaves_no_stable_ground_is_reported(files):
 
 def test_an_outline_smaller_than_a_pixel_is_rejected(files):
     outline = gpd.GeoDataFrame(geometry=[shapely.box(340301, 5089401, 340304, 5089404)], crs=32632)
-    with pytest.raises(PairError, match="contains no pixel centre"):
+    with pytest.raises(InputError, match="contains no pixel centre"):
         gdiv.open_pair(*files, outline=outline)
 
 

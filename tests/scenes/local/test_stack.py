@@ -9,13 +9,14 @@ import rasterio.shutil
 import rioxarray
 import shapely
 import xarray as xr
+from gdiv.scenes.local.folder import read_folder
 from moving_scenes import GRID, ICE, write
 from real_sets import need_set
 from two_layers import MIDDLE, make_cube
 
 import gdiv
+from gdiv.base.errors import InputError
 from gdiv.command import main
-from gdiv.scenes.local.folder import FolderError, read_folder
 
 
 @pytest.fixture
@@ -119,7 +120,7 @@ def test_a_damaged_scene_is_named_and_left_out_unless_too_few_remain(folder, kin
     assert cube.reflectance.shape[:2] == (2, 2) and cube.reflectance.notnull().all()
     assert read_folder(folder)
     first.unlink()
-    with pytest.raises(FolderError, match=f"fewer than two dates remain.*\n  {second.name}"):
+    with pytest.raises(InputError, match=f"fewer than two dates remain.*\n  {second.name}"):
         gdiv.open_stack(folder)
 
 

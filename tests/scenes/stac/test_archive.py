@@ -9,17 +9,17 @@ from unittest.mock import Mock
 import numpy as np
 import pystac
 import pytest
+from gdiv.scenes.judging import verdicts
+from gdiv.scenes.stac import archive
 from local_archive import judge, judge_from, make_source
 from places import file_source
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
 from gdiv.scenes import cube
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.judging import verdicts
-from gdiv.scenes.judging.verdicts import require_enough
-from gdiv.scenes.stac import archive
-from gdiv.scenes.stac.archive import suggest_sources
+from gdiv.scenes.archive import suggest_sources
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.clearest import require_enough
 from gdiv.study.opening import resolve_study
 
 pytestmark = pytest.mark.usefixtures("short_waits")

@@ -1,6 +1,6 @@
 """The offline STAC search."""
 
-from gdiv.scenes.stac.archive import open_client
+from gdiv.scenes.archive import open_client
 
 
 def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier):

@@ -6,6 +6,7 @@ import pystac
 import pytest
 import rasterio
 from affine import Affine
+from gdiv.scenes.stac import archive, assets
 from local_archive import make_source, relocate
 from odc.geo.geobox import GeoBox
 from places import file_source
@@ -15,8 +16,7 @@ from stac_server import StacServer
 from tiles import make_item, read_joined
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes.grid import grid_of_items
-from gdiv.scenes.stac import archive, assets
+from gdiv.scenes.by_place import grid_of_items
 
 pytestmark = pytest.mark.usefixtures("short_waits")
 

@@ -7,9 +7,10 @@ from places import file_source
 from planetary_computer.sas import SASToken
 from planetary_computer.settings import Settings
 
+from gdiv.base.errors import UnreachableError
 from gdiv.catalog import load_catalog
-from gdiv.scenes.stac.archive import UnreachableError, find_items
-from gdiv.scenes.stac.collections import adapt_to_items
+from gdiv.scenes.archive import find_items
+from gdiv.scenes.item_files import adapt_to_items
 
 
 def write_items(folder, assets):

@@ -5,10 +5,6 @@ import re
 
 import numpy as np
 import pytest
-
-from gdiv.catalog import load_catalog
-from gdiv.scenes import grid as placement
-from gdiv.scenes.grid import study_grid
 from gdiv.scenes.judging import verdicts
 from gdiv.scenes.stac import archive, items
 from gdiv.scenes.stac.items import (
@@ -20,6 +16,10 @@ from gdiv.scenes.stac.items import (
     read_orbit,
     read_tile,
 )
+
+from gdiv.catalog import load_catalog
+from gdiv.scenes import grid as placement
+from gdiv.scenes.grid import study_grid
 
 
 def make_item(**properties):

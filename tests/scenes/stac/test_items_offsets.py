@@ -1,9 +1,8 @@
 """Choose the reflectance offset of a scene."""
 
 import pytest
-from local_archive import judge
-
 from gdiv.scenes.stac import items
+from local_archive import judge
 
 
 @pytest.mark.parametrize(

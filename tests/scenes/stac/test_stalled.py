@@ -5,7 +5,7 @@ import socket
 import pytest
 
 from gdiv.base.errors import FixableError
-from gdiv.scenes.stac.archive import open_service
+from gdiv.scenes.archive import open_service
 
 
 @pytest.mark.slow

@@ -12,12 +12,12 @@ import shapely
 import xarray as xr
 from browsing import needs_chromium, watch_page
 from damage import truncate
+from gdiv.scenes.fetching.cached import CachedAsset
 from two_layers import make_cube
 
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.scenes.fetching.cached import CachedAsset
 from gdiv.stack.months import describe_months
 from gdiv.study.region import groups, member, running
 

@@ -2,8 +2,8 @@
 
 import yaml
 
+from gdiv.base.errors import UnreachableError
 from gdiv.catalog import CATALOG_FILE, load_catalog
-from gdiv.scenes.stac.archive import UnreachableError
 from gdiv.study.region import groups
 from gdiv.study.region.plan import plan_region, summarise_plan
 

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 import xarray as xr
 
+from gdiv.base.errors import SceneError
 from gdiv.command import main
-from gdiv.scenes.stac.archive import SceneError
 from gdiv.stack import blocks
 from gdiv.study.opening import open_study
 from gdiv.study.region import glacier, together

@@ -13,7 +13,8 @@ from stac_server import StacServer
 
 from gdiv.catalog import CatalogError
 from gdiv.command import main
-from gdiv.scenes.cube import load_cube, load_picture, scene_items
+from gdiv.scenes.clearest import load_cube
+from gdiv.scenes.cube import load_picture, scene_items
 from gdiv.study.runner.plan import format_plan, plan_run
 
 

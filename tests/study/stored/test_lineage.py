@@ -6,9 +6,8 @@ from types import SimpleNamespace
 import pandas as pd
 import pytest
 
-from gdiv.base.errors import StudyError
+from gdiv.base.errors import SceneError, StudyError
 from gdiv.base.files import write_json
-from gdiv.scenes.stac.archive import SceneError
 from gdiv.study.runner.parameters import convert_parameter
 from gdiv.study.stored.failed_reads import find_unread
 from gdiv.study.stored.lineage import Lineage, record_of

@@ -6,7 +6,7 @@ import xarray as xr
 from small_networks import make_network
 
 from gdiv.raft.weights import load_weights
-from gdiv.scenes.stac.collections import make_links_absolute
+from gdiv.scenes.item_files import make_links_absolute
 from gdiv.study.stored import writing
 from gdiv.study.stored.writing import move_links, read_result, write_result
 

@@ -4,11 +4,11 @@ import numpy as np
 import pytest
 import xarray as xr
 from counted_pairs import make_counted_pairs
+from gdiv.scenes.judging import verdicts
 from local_archive import load_lazily
 from stac_server import StacServer
 
 from gdiv.base.files import read_record, write_json
-from gdiv.scenes.judging import verdicts
 from gdiv.study.stored.writing import ATTEMPT, write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits")

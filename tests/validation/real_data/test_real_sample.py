@@ -15,7 +15,7 @@ from real_sets import REQUIRED, need_set
 import gdiv
 from gdiv.base.files import hash_file
 from gdiv.command import main
-from gdiv.scenes.grid import grid_of_items
+from gdiv.scenes.by_place import grid_of_items
 from gdiv.validation.real_data import millan, originals, sets, swiss
 
 CROP = swiss.Crop(453000, 5162000, 48, 40)

@@ -8,7 +8,7 @@ import xarray as xr
 from known_flow import CENTRE, line, make_channel, with_years
 
 import gdiv
-from gdiv.stack.product import StackError
+from gdiv.stack.product import InputError
 from gdiv.velocity.derived.field import ProductError
 from gdiv.velocity.derived.headline import format_area, format_value
 
@@ -51,7 +51,7 @@ def test_years_of_years_are_the_same_and_a_pair_has_none():
     years = gdiv.annual_velocity(with_years(make_channel()))
     assert gdiv.annual_velocity(years).identical(years)
     assert gdiv.annual_velocity(years.sel(year=2022)).v.ndim == 2
-    with pytest.raises(StackError, match="velocity_from_stack"):
+    with pytest.raises(InputError, match="velocity_from_stack"):
         gdiv.annual_velocity(make_channel())
 
 

@@ -1,0 +1,335 @@
+"""Find scenes in an ItemCollection file or in a STAC service.
+
+A failed request ends the search. Only an empty reply may lead to another collection or source.
+"""
+
+import json
+import warnings
+from collections import Counter
+from contextlib import suppress
+from datetime import date
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pystac
+from urllib3 import Retry
+
+from gdiv.base.errors import (
+    FixableError,
+    InputError,
+    SceneError,
+    UnreachableError,
+    check_limit,
+    counted,
+)
+from gdiv.base.files import redacted, short_message
+from gdiv.catalog import Glacier, Source, load_catalog
+from gdiv.scenes.grid import box_polygon, grid_crs
+from gdiv.scenes.item_files import make_links_absolute, read_collection
+from gdiv.scenes.placing import metric_grid
+from gdiv.scenes.rasters import is_remote, list_layers
+from gdiv.scenes.stac_items import (
+    FILLED,
+    Item,
+    dictionary,
+    read_asset,
+    read_box,
+    read_id,
+    read_time,
+    refuse_link,
+)
+
+if TYPE_CHECKING:
+    from pystac_client import Client
+
+#: Further attempts of a request, after 0, 2, 4 and 8 seconds or as the service asks.
+RETRY = Retry(
+    total=4,
+    backoff_factor=1,
+    backoff_max=30,
+    status_forcelist=(429, 500, 502, 503, 504),
+    allowed_methods=None,
+)
+
+#: Seconds without a response after which an attempt is abandoned.
+TIMEOUT = 30.0
+
+#: Items per page of a response.
+PAGE_SIZE = 100
+
+#: A season is filled if its collection has at most this fraction of the days of the other one.
+#: Collection 1 has a tenth of the days in 2022, and nearly all in complete years.
+MAX_FILLED_SHARE = 0.5
+
+#: Address of the offline search. It is never contacted.
+OFFLINE = "https://offline.invalid/search"
+
+
+class NoScenesError(SceneError):
+    """A source has replied, but has too few scenes; another one may have more."""
+
+
+def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[Item]:
+    """Find the items of a source over a glacier in given seasons.
+
+    Parameters
+    ----------
+    source : gdiv.catalog.Source
+        File or service to search.
+    glacier : gdiv.catalog.Glacier
+        Glacier whose box and season are searched.
+    years : list of int
+        Season years.
+
+    Returns
+    -------
+    list of dict
+        Items, oldest first, with absolute links. Items without a valid date are at the end, where
+        `gdiv.judge_scenes` drops them with a reason.
+
+    Raises
+    ------
+    SceneError
+        If the source cannot be read, has no scenes in the seasons, or does not respond.
+    """
+    location = redacted(str(source.path or source.url))
+    try:
+        search = _search_file if source.kind == "file" else _search_service
+        items = search(source, glacier, years)
+    except FixableError:
+        raise
+    except Exception as error:  # a file or a service may hold anything
+        if source.kind == "file":
+            raise SceneError(f"{location} could not be read: {error}") from None
+        raise _unreachable(location, error) from None
+
+    dated = [item for item in items if _season_of(item, glacier) in years]
+    if not dated:
+        spans = ", ".join("{} to {}".format(*glacier.season.dates(year)) for year in years)
+        raise NoScenesError(
+            f"{location} has {counted(len(items), 'scene')} over {glacier.label}, "
+            f"but none within {spans}; {suggest_sources(years, source)}"
+        )
+    dated.sort(key=lambda item: (_day_of(item), read_id(item)))
+    undated = sorted((item for item in items if not _day_of(item)), key=read_id)
+    return _with_unique_ids([_prepare(item, source) for item in dated + undated])
+
+
+def suggest_sources(years: list[int], tried: Source | None = None) -> str:
+    """Name the archives of the catalog, other than `tried`, that hold all given season years."""
+    keys = [
+        key
+        for key, source in load_catalog().sources.items()
+        if source != tried and source.first_year and source.first_year <= min(years, default=0)
+    ]
+    named = ", ".join(map(str, years))
+    if not keys:
+        return f"no other archive of the catalog holds {named}"
+    return f"archives that hold {named}: --source {', '.join(keys)}"
+
+
+def _unreachable(location: str, error: Exception) -> UnreachableError:
+    return UnreachableError(
+        f"{redacted(location)} cannot be reached, or could not be read ({short_message(error)}); "
+        "check the network and repeat the command, or choose another --source"
+    )
+
+
+def _day_of(item: Item) -> date | None:
+    with suppress(ValueError):
+        return read_time(item).date()
+    return None
+
+
+def _season_of(item: Item, glacier: Glacier) -> int | None:
+    return glacier.season.year_of(day) if (day := _day_of(item)) else None
+
+
+def _search_file(source: Source, glacier: Glacier, years: list[int]) -> list[Item]:
+    area = box_polygon(glacier.bbox)
+    # An item without a box is kept, so that it is listed with a reason.
+    items = [
+        item
+        for item in read_collection(Path(str(source.path)))
+        if (box := read_box(item)) is None or box_polygon(box).intersection(area).area > 0
+    ]
+    count = sum(_season_of(item, glacier) in years for item in items)
+    check_limit("scenes", count, f"{source.path} over {glacier.label}")
+    return items
+
+
+def _search_service(source: Source, glacier: Glacier, years: list[int]) -> list[Item]:
+    client = open_service(str(source.url))
+    items: dict[str, Item] = {}
+    for year in years:
+        season = _search_season(client, source.collection, glacier, year)
+        if source.fill_from:
+            season |= _fill_season(client, source.fill_from, glacier, year, season)
+        items |= season
+        check_limit("scenes", len(items), f"the search over {glacier.label}")
+    return list(items.values())
+
+
+def _search_season(
+    client: "Client", collection: str, glacier: Glacier, year: int
+) -> dict[str, Item]:
+    first, last = glacier.season.dates(year)
+    search = client.search(
+        collections=[collection], bbox=glacier.bbox, datetime=f"{first}/{last}", limit=PAGE_SIZE
+    )
+    items: dict[str, Item] = {}
+    is_stalled = False
+    for page in search.pages_as_dicts():
+        found = {read_id(each): each for each in page["features"] if isinstance(each, dict)}
+        is_new = bool(found.keys() - items.keys())
+        # Some services repeat the last scenes on a page of their own, or link a page to itself.
+        if is_stalled and not is_new:
+            raise ValueError(f"it returns the same page repeatedly after {len(items)} scenes")
+        is_stalled = not is_new
+        items = found | items
+        check_limit("scenes", len(items), f"the search over {glacier.label}")
+    return items
+
+
+def _fill_season(
+    client: "Client", collection: str, glacier: Glacier, year: int, items: dict[str, Item]
+) -> dict[str, Item]:
+    """Marked items of another collection, for a season that lacks most of its days."""
+    from pystac_client.exceptions import APIError
+
+    try:
+        others = _search_season(client, collection, glacier, year)
+    except APIError as error:
+        if getattr(error, "status_code", None) != 404:  # a copy may lack this collection
+            raise
+        return {}
+    days = set(map(_day_of, items.values()))
+    if len(days) > MAX_FILLED_SHARE * len(set(map(_day_of, others.values()))):
+        return {}
+    added = {
+        name: item | {"properties": dictionary(item.get("properties")) | {FILLED: collection}}
+        for name, item in others.items()
+        if _day_of(item) not in days
+    }
+    if added:
+        print(f"season {year}: {counted(len(added), 'scene')} filled from {collection}")
+    return added
+
+
+def _prepare(item: Item, source: Source) -> Item:
+    """Correct the links of an item, and bring it into the current version of STAC."""
+    for name in dictionary(item.get("assets")):
+        link = read_asset(item, name).get("href", "")
+        if source.kind == "file" and source.signing != "none" and is_remote(link):
+            link = link.partition("?")[0]  # each file is signed again when it is opened
+        for wrong, right in source.relink.items():
+            link = right + link.removeprefix(wrong) if link.startswith(wrong) else link
+        if link:
+            item["assets"][name]["href"] = link
+    if source.kind == "file":
+        make_links_absolute(item, Path(str(source.path)).parent)
+    # A faulty item stays as it is, and is dropped later with a reason.
+    with suppress(Exception), warnings.catch_warnings(action="ignore"):
+        current = pystac.Item.from_dict(item).to_dict(
+            include_self_link=False, transform_hrefs=False
+        )
+        item = {"bbox": item.get("bbox")} | current  # pystac drops the box without a geometry
+    return _with_position_of_file(item, source)
+
+
+def _with_position_of_file(item: Item, source: Source) -> Item:
+    """Take the position of a local image from its file, which may have been cropped."""
+    image = read_asset(item, source.image)
+    if not image or is_remote(image["href"]) or refuse_link(image["href"], source):
+        return item
+    try:
+        grid = metric_grid(list_layers(image["href"], "its file")[0].grid)
+    except InputError:  # the scene is dropped later with this reason
+        return item
+    image |= {
+        "proj:epsg": grid_crs(grid).epsg,
+        "proj:code": None,
+        "proj:wkt2": grid_crs(grid).to_wkt(),
+        "proj:transform": list(grid.affine)[:6],
+        "proj:shape": list(grid.shape),
+    }
+    stated = dictionary(item.get("properties")).items()
+    properties = {key: value for key, value in stated if not key.startswith("proj:")}
+    return item | {"properties": properties, "assets": item["assets"] | {source.image: image}}
+
+
+def _with_unique_ids(items: list[Item]) -> list[Item]:
+    """Make identifiers unique, since they are keys of results, and files may mix collections."""
+    counts = Counter(map(read_id, items))
+    taken: Counter[str] = Counter()
+    renamed = []
+    for item in items:
+        name = read_id(item)
+        if name and counts[name] > 1:
+            time = _day_of(item) and f"{read_time(item):%Y%m%dT%H%M%S}"
+            name = "-".join(str(part) for part in (name, item.get("collection"), time) if part)
+        taken[name] += 1
+        name += f"--{taken[name]}" if name and taken[name] > 1 else ""
+        renamed.append(item | {"id": name} if name else item)
+    return renamed
+
+
+def open_service(url: str) -> "Client":
+    """Connect to a STAC service with a time-out, repeating requests that fail."""
+    # Importing pystac-client takes two seconds where all formats of jsonschema are installed.
+    from pystac_client import Client
+    from pystac_client.exceptions import APIError
+    from pystac_client.stac_api_io import StacApiIO
+
+    try:
+        return Client.open(url, stac_io=StacApiIO(max_retries=RETRY), timeout=TIMEOUT)
+    except APIError as error:
+        raise _unreachable(url, error) from None
+
+
+def open_client(source: Source, items: list[Item]) -> "Client":
+    """Open the STAC API of a source; for a file or a twin, search its items in this process.
+
+    Parameters
+    ----------
+    source : gdiv.catalog.Source
+        Source of the scenes.
+    items : list of dict
+        Items of a source without a service, from `gdiv.find_items`.
+
+    Returns
+    -------
+    pystac_client.Client
+        Client. Offline, its search applies only ``bbox`` and ``datetime``.
+    """
+    if source.kind == "stac":
+        return open_service(str(source.url))
+    from pystac_client import Client, ConformanceClasses  # slow to import, as in `open_service`
+    from pystac_client.stac_api_io import StacApiIO
+
+    link = {"rel": "search", "href": OFFLINE, "type": "application/geo+json", "method": "POST"}
+    landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
+    page = landing | {"links": [link], "conformsTo": [ConformanceClasses.ITEM_SEARCH.valid_uri]}
+
+    class OfflineSearch(StacApiIO):
+        """Transport of pystac-client that replies from the items instead of sending requests."""
+
+        def request(self, href: str, *_: Any, **options: Any) -> str:
+            query = options.get("parameters")
+            if query is None:
+                return json.dumps(page)
+            matching = [item for item in items if _matches(item, query)]
+            return json.dumps({"type": "FeatureCollection", "features": matching})
+
+    return Client.open(OFFLINE, stac_io=OfflineSearch())
+
+
+def _matches(item: Item, query: dict[str, Any]) -> bool:
+    box = read_box(item)
+    if box and "bbox" in query and not box_polygon(box).intersects(box_polygon(query["bbox"])):
+        return False
+    if not _day_of(item):
+        return False
+    time = f"{read_time(item):%Y-%m-%dT%H:%M:%SZ}"
+    ends = query.get("datetime", "..").split("/")
+    return (ends[0] == ".." or ends[0] <= time) and (ends[-1] == ".." or time <= ends[-1])

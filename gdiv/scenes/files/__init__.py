@@ -1,1 +1,0 @@
-"""Read single files: rasters and their bands, tables and dates."""

@@ -1,1 +1,0 @@
-"""Decide which scenes are used, with a reason for each that is not."""

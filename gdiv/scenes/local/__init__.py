@@ -1,1 +1,0 @@
-"""The user's own images: a pair, a folder or a stack."""

@@ -1,0 +1,264 @@
+"""Bring any cube or pair into the one form from which every method works.
+
+It is north up, and its coordinates are the centres of square pixels in metres. Images have NaN for
+no data. ``glacier`` and ``stable`` are boolean, and ``map_scale`` exists where the CRS is known.
+The attributes are ``crs`` (WKT, if known) and ``spacing``, metres of the map per pixel. Pixels are
+resampled only where those of a file would be.
+"""
+
+import math
+import warnings
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+from affine import Affine
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.errors import InputError, check_limit
+from gdiv.scenes.axes import (
+    CRS_KEYS,
+    NEARLY_SQUARE,
+    Placed,
+    check_scale,
+    find_time,
+    parse_times,
+    place,
+    with_yx,
+)
+from gdiv.scenes.clouds import hide_clouds, with_masks
+from gdiv.scenes.grid import lazy_if_large, map_scale, pixel_centres
+from gdiv.scenes.own_layers import (
+    HOW_TO_MAKE,
+    find_baselines,
+    find_layers,
+    find_orbits,
+    list_columns,
+    to_brightness,
+)
+from gdiv.scenes.own_masks import Masks, align_masks
+from gdiv.scenes.passes import are_newest, complete_orbits, find_passes, join_tiles
+from gdiv.scenes.placing import describe_difference, is_metric, metric_grid, upright
+from gdiv.scenes.rasters import SYNTHETIC_MARK
+from gdiv.scenes.regridding import NODATA_KEYS, describe_resampling, is_on_earth, resample
+from gdiv.scenes.sensors import terrain_model
+from gdiv.scenes.terrain import number_terrains
+from gdiv.scenes.two_images import ROLES, parse_two_dates
+
+#: Attribute with the axes that were reversed to make a dataset north up, such as "y".
+REVERSED = "reversed_axes"
+
+#: Attributes that describe pixels as they were given.
+OUTDATED = {*CRS_KEYS, *NODATA_KEYS, "spec", "transform", "resolution", "grid_mapping"}
+OUTDATED |= {"scale_factor", "add_offset"}
+
+
+def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -> xr.Dataset:
+    """Standardise a cube, in order of time and lazy if it was, or raise an InputError.
+
+    The result has ``reflectance`` (scene, band, y, x) with ``time``, ``orbit`` (0 where unknown),
+    ``terrain`` (a number for its elevation model) and ``resolution`` (m) of each scene,
+    ``glacier``, and perhaps ``stable`` and ``elevation``.
+    """
+    # 1. Find the scenes, and where their pixels lie.
+    placed = _place(_with_scenes(cube), "the cube")
+    data = placed.data
+    check_limit("pixels times scenes", data.y.size * data.x.size * data.scene.size, "the cube")
+    is_prepared = "spacing" in data.attrs  # gdiv has read it, and set its gaps to NaN
+
+    # 2. Join the tiles of each acquisition, and hide the clouds.
+    images = hide_clouds(_join_passes(data, find_layers(data, is_prepared)))
+    if "overcast" in images.coords:
+        images = images.isel(scene=~images.overcast.values)
+
+    # 3. Bring the images and the masks onto a north-up grid in metres.
+    standard = _on_grid(images, placed, masks, is_prepared)
+    if min(standard.sizes["y"], standard.sizes["x"]) < min_side:
+        raise InputError(f"each side of the scenes needs at least {min_side} pixels")
+    if "glacier" not in standard:
+        seen = standard.reflectance.notnull().any(("scene", "band")).compute()
+        standard["glacier"] = seen & ~standard.stable if "stable" in standard else seen
+        if seen.any() and not standard.glacier.any():
+            raise InputError("the stable ground covers all pixels; leave the moving area out of it")
+    if not standard.glacier.any():
+        raise InputError("the outline contains no pixel with data; check its size and CRS")
+    standard = with_masks(standard, standard[["stable"] if "stable" in standard else []])
+
+    # 4. Complete the viewing geometry of the scenes.
+    facts = images[["time", "orbit", "terrain", "resolution"]].reset_coords().to_dataframe()
+    scenes = complete_orbits(facts.reset_index(drop=True).fillna(standard.attrs["spacing"]))
+    standard = standard.assign_coords({key: ("scene", each.values) for key, each in scenes.items()})
+    return standard.assign_coords(terrain=("scene", number_terrains(standard)))
+
+
+def standardise_pair(pair: Any, masks: Masks | None, min_side: int) -> xr.Dataset:
+    """Standardise a pair from `gdiv.open_pair`, or a cube of two scenes, as a cube."""
+    if isinstance(pair, xr.Dataset) and all(role in pair for role in ROLES):
+        pair = _as_cube(pair)
+    cube = standardise_cube(pair, masks, min_side)
+    if cube.sizes["scene"] != 2:
+        raise InputError(
+            f"a pair has two scenes, but the cube has {cube.sizes['scene']}; select two, as in "
+            f"cube.isel(time=[0, -1]), or use gdiv.velocity_from_stack"
+        )
+    return cube
+
+
+def restore_order(velocity: xr.Dataset, standard: xr.Dataset) -> xr.Dataset:
+    """Reverse the axes of a result that were reversed when its images were standardised."""
+    axes = standard.attrs[REVERSED].split()
+    return velocity.isel({axis: slice(None, None, -1) for axis in axes})
+
+
+def _as_cube(pair: xr.Dataset) -> xr.Dataset:
+    """Join the two images of a pair as scenes with their dates and orbits."""
+    keys = [f"{role}_date" for role in ROLES]
+    if not all(key in pair.attrs for key in keys):
+        raise InputError(f"the pair needs the attributes {' and '.join(keys)}; see gdiv.open_pair")
+    dates = parse_two_dates([pair.attrs[key] for key in keys])
+    pair = with_yx(pair, "the pair")
+    images = []
+    for role in ROLES:
+        image = pair[role].reset_coords(drop=True).squeeze(drop=True)
+        if set(image.dims) != {"y", "x"}:
+            raise InputError(f"the {role} has the dimensions {image.dims}; select one band, (y, x)")
+        images.append(to_brightness(image, "spacing" in pair.attrs).drop_attrs(deep=False))
+    orbits = pair.attrs.get("relative_orbits", "unknown unknown").split()
+    cube = pair.drop_vars([*ROLES, "time", "band"], errors="ignore")
+    cube = cube.assign(reflectance=xr.concat(images, "scene"))
+    return cube.assign_coords(time=("scene", list(dates)), orbit=("scene", orbits))
+
+
+def _with_scenes(cube: Any) -> xr.Dataset:
+    """Make a Dataset with the dimension ``scene`` and the coordinate ``time``, in its order."""
+    if isinstance(cube, xr.DataArray):
+        cube = cube.drop_vars("reflectance", errors="ignore")
+        cube = cube.to_dataset(name="reflectance").assign_attrs(cube.attrs)
+    if not isinstance(cube, xr.Dataset) or not cube.data_vars:
+        raise InputError(f"a cube is a Dataset or DataArray of images with a time; {HOW_TO_MAKE}")
+    name = find_time(cube)
+    if name is None:
+        raise InputError(f"the cube needs the coordinate time; assign it, or {HOW_TO_MAKE}")
+    times = parse_times(cube[name])
+    if np.isnat(times).any() or np.unique(times).size < 2:
+        raise InputError("the cube needs a date for each scene, and at least two different dates")
+    dim = cube[name].dims[0]
+    cube = cube.reset_index(dim) if dim in cube.indexes and dim != "scene" else cube
+    cube = cube.drop_vars({name, "time"}, errors="ignore")
+    if dim != "scene":
+        cube = cube.drop_vars("scene", errors="ignore").rename_dims({dim: "scene"})
+    ordered: xr.Dataset = cube.assign_coords(time=("scene", times))
+    order = np.argsort(times, kind="stable")
+    return ordered if (np.diff(order) == 1).all() else ordered.isel(scene=order)
+
+
+def _place(data: xr.Dataset, name: str) -> Placed:
+    """Locate images by their coordinates; a transform alone may be that of uncropped ones."""
+    data = with_yx(data, name)
+    if not ({"y", "x"} <= set(data.coords) or {"yc", "xc"} <= set(data.coords)):
+        raise InputError(f"{name} needs y and x with coordinates in metres, or in those of its CRS")
+    return place(data, name)
+
+
+def _join_passes(data: xr.Dataset, layers: dict[str, xr.DataArray]) -> xr.Dataset:
+    """Join the newest tiles and copies of each acquisition; their noise would match perfectly."""
+    columns, count = list_columns(data), data.sizes["scene"]
+    baselines = pd.Series(find_baselines(columns, count))
+    sizes = data.coords.get("resolution")
+    tiles = pd.DataFrame(
+        {
+            "scene": data.scene.values,
+            "time": data.time.values,
+            "orbit": find_orbits(columns, count),
+            "terrain": columns.get("terrain", baselines.map(terrain_model)),
+            "resolution": sizes.values
+            if sizes is not None and sizes.dims == ("scene",)
+            else np.nan,
+        }
+    )
+    passes = find_passes(tiles)
+    if not passes.any():  # images seconds apart are no satellite's
+        passes = np.arange(count)
+    is_newest = baselines.groupby(passes).transform(are_newest).to_numpy(bool)
+    scenes = [list(rows) for rows in tiles[is_newest].groupby(passes[is_newest]).groups.values()]
+    joined = {name: join_tiles(layer.variable, scenes) for name, layer in layers.items()}
+    firsts = tiles.iloc[[rows[0] for rows in scenes]]
+    coords: dict[Any, Any] = {name: ("scene", column.values) for name, column in firsts.items()}
+    return xr.Dataset(joined, coords | {"band": layers["reflectance"].band.values})
+
+
+def _on_grid(
+    images: xr.Dataset, placed: Placed, masks: Masks | None, is_prepared: bool
+) -> xr.Dataset:
+    data, stored, shift = placed
+    attributes = {key: value for key, value in data.attrs.items() if key not in OUTDATED}
+    grid = _choose_grid(stored, "map_scale" in data.variables)
+    if grid is None:
+        grid = upright(stored)
+        axes = {"y": np.sort(data.y.values)[::-1], "x": np.sort(data.x.values)}
+        flipped = [axis for axis, values in axes.items() if values[0] != data[axis].values[0]]
+        if "map_scale" in data.variables:
+            sizes = {axis: data.sizes[axis] for axis in ("y", "x")}
+            images = images.assign(map_scale=data.map_scale.variable.set_dims(sizes))
+        images = images.isel({axis: slice(None, None, -1) for axis in flipped})
+        layers = {key: layer.variable for key, layer in images.items()}
+    else:
+        axes, flipped = pixel_centres(grid), []
+        layers = {key: resample(layer.variable, stored, grid) for key, layer in images.items()}
+        note = f"the cube ({describe_difference(stored, grid)}) {describe_resampling(grid)}"
+        warnings.warn(f"resampled {note}", stacklevel=4)
+        attributes["resampled"] = "; ".join(filter(None, [data.attrs.get("resampled"), note]))
+
+    coords = {"scene": images.scene.values, "band": images.band.values}
+    standard = xr.Dataset(layers, coords | axes, attributes)
+    when = pd.DatetimeIndex(images.time.values).mean()
+    for key, layer in align_masks(masks, grid, when, data, stored, shift).items():
+        standard[key] = (("y", "x"), layer)
+
+    spacing = float(grid.affine.a)
+    if grid.crs is not None:
+        standard.attrs["crs"] = grid.crs.to_wkt()
+        if "map_scale" not in standard:
+            standard["map_scale"] = (("y", "x"), _scale_of(grid, attributes))
+    elif not is_prepared:
+        warnings.warn(
+            f"the cube has no CRS, so its pixels are taken to be {spacing:g} m wide on the ground; "
+            f"assign it with rio.write_crs",
+            stacklevel=4,
+        )
+    standard = standard.set_coords({"map_scale"} & set(standard))
+    return standard.assign_attrs({"spacing": spacing, REVERSED: " ".join(flipped)})
+
+
+def _choose_grid(grid: GeoBox, has_scale: bool) -> GeoBox | None:
+    """Choose a new grid as for files; None if the pixels are square and in metres of true scale.
+
+    With `has_scale`, the user has given the scale of the map, which may then be far from 1.
+    """
+    check_scale(grid, "the cube")
+    width, skew, left, turn, height, top = grid.affine[:6]
+    is_square = math.isclose(abs(width), abs(height), rel_tol=NEARLY_SQUARE)
+    is_metre = grid.crs is None or (
+        not grid.crs.geographic and grid.crs.proj.axis_info[0].unit_conversion_factor == 1
+    )
+    if is_square and is_metre and not skew and not turn:
+        exact = Affine(width, 0, left, 0, math.copysign(width, height), top)
+        if has_scale or not is_on_earth(grid) or is_metric(GeoBox(grid.shape, exact, grid.crs)):
+            return None
+    if not is_on_earth(grid):
+        raise InputError(
+            "the pixels of the cube must be square and in metres; or assign its CRS, so that it "
+            "can be resampled: rio.write_crs"
+        )
+    chosen = metric_grid(grid, "the cube")
+    check_limit("pixels", chosen.width * chosen.height, "the cube")
+    return chosen
+
+
+def _scale_of(grid: GeoBox, attributes: dict[Any, Any]) -> Any:
+    """Map distance per ground distance; the map plane of a rendered glacier is its ground."""
+    is_rendered = SYNTHETIC_MARK in attributes and "resampled" not in attributes
+    if is_rendered or not is_on_earth(grid):
+        return lazy_if_large(lambda part: np.ones(part.shape.yx, np.float32), grid)
+    return lazy_if_large(map_scale, grid)

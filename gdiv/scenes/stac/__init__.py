@@ -1,1 +1,0 @@
-"""Search archives of scenes, parse their STAC items and load their assets."""

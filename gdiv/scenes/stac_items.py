@@ -1,0 +1,381 @@
+"""Describe STAC items from any archive as a table of scenes and a table of files.
+
+Archives name fields differently, omit them, set them to null or write numbers as text. A faulty
+item gets a reason and never ends a run.
+"""
+
+import os
+import re
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from datetime import UTC, date, datetime, timedelta
+from functools import cache
+from pathlib import Path
+from typing import Annotated, Any
+from urllib.parse import urlsplit
+
+import numpy as np
+import pandas as pd
+import pyproj
+import shapely
+from affine import Affine
+from odc.geo.crs import CRS
+from odc.geo.geobox import GeoBox
+from pydantic import AliasChoices, BaseModel, Field, FiniteFloat, StrictBool, ValidationError
+
+from gdiv.base.errors import InputError
+from gdiv.base.files import redacted
+from gdiv.catalog import Glacier, Source
+from gdiv.catalog.models import LOOPBACK
+from gdiv.scenes.access import find_bucket
+from gdiv.scenes.grid import Box, box_polygon, utm_half
+from gdiv.scenes.rasters import DamageError, Layer, is_remote, list_layers, stored_file
+from gdiv.scenes.sensors import OFFSET, OFFSET_BASELINE, orbit_in_name, parse_baseline
+
+Item = dict[str, Any]
+
+#: Properties that mark rendered items, co-registered ones, and those that fill a season.
+SYNTHETIC = "gdiv:synthetic"
+ALIGNED = "gdiv:aligned"
+FILLED = "gdiv:filled_from"
+
+#: Field of an asset whose scale and offset may differ from those of the other scenes.
+OWN_SCALE = "gdiv:own_scale"
+
+NOTICE = "Synthetic data: rendered by gdiv, not satellite imagery."
+
+#: Attributes that mark datasets and products of synthetic scenes.
+MARKS = {"synthetic": "true", "description": NOTICE}
+
+#: Environment variable that allows a local ItemCollection to link to files outside its folder.
+TRUST = "GDIV_TRUST_LINKS"
+
+#: Tile of Sentinel-2 or HLS, in a field or in the name of a product.
+TILE = re.compile(r"(?:^(?:MGRS-|T)?|[_.]T)(\d{1,2}[A-Z]{3})(?:[_.]|$)")
+
+#: Date of the failure that left gaps in the scenes of Landsat 7.
+LANDSAT_7_FAILURE = date(2003, 5, 31)
+
+#: Shape of a file whose item states only where it begins.
+UNKNOWN_SHAPE = (2**15, 2**15)
+
+#: Length of a degree of latitude, and half the false northing of southern UTM zones, m.
+DEGREE, HALF_SOUTH = 111_000, 5e6
+
+
+def _field(*names: str, default: Any = None) -> Any:
+    return Field(default, validation_alias=AliasChoices(*names))
+
+
+class Properties(BaseModel):
+    """The properties that gdiv uses; second names are those of other archives and versions."""
+
+    orbit: Annotated[int, Field(ge=0, lt=10_000)] = _field(
+        "sat:relative_orbit", "landsat:wrs_path", default=0
+    )
+    product: str = _field("s2:product_uri", "sentinel:product_id", default="")
+    tile: str = _field("s2:mgrs_tile", "grid:code", default="")
+    platform: str = ""
+    baseline: str | float = _field("s2:processing_baseline", default="")
+    is_offset_removed: StrictBool = _field(
+        "earthsearch:boa_offset_applied", "sentinel:boa_offset_applied", default=False
+    )
+    cloud_cover: float = _field("eo:cloud_cover", default=np.nan)
+    sun_azimuth: float = _field("view:sun_azimuth", "s2:mean_solar_azimuth", default=np.nan)
+    sun_elevation: float = _field("view:sun_elevation", default=np.nan)
+    sun_zenith: float = _field("s2:mean_solar_zenith", default=np.nan)
+
+
+class Position(BaseModel):
+    """The fields of the extension for projections."""
+
+    code: str | int | None = _field("proj:epsg", "proj:code")
+    definition: str | dict[str, Any] | None = _field("proj:wkt2", "proj:projjson")
+    transform: Annotated[list[FiniteFloat], Field(min_length=6)] | None = _field("proj:transform")
+    shape: tuple[Annotated[int, Field(gt=0)], Annotated[int, Field(gt=0)]] | None = _field(
+        "proj:shape"
+    )
+    bbox: list[FiniteFloat] = _field("proj:bbox", default=[])
+
+
+def dictionary(content: Any) -> dict[str, Any]:
+    """Return the fields of a JSON object that are not null; none for any other value."""
+    fields = content.items() if isinstance(content, dict) else ()
+    return {key: value for key, value in fields if value is not None}
+
+
+def read_id(item: Item) -> str:
+    """Read the identifier of an item; empty if there is none."""
+    return str(dictionary(item).get("id", ""))
+
+
+def read_asset(item: Item, name: str) -> dict[str, Any]:
+    """Read the fields of an asset; empty unless it has a link."""
+    asset = dictionary(dictionary(item.get("assets")).get(name))
+    return asset if isinstance(asset.get("href"), str) else {}
+
+
+def is_synthetic(items: Sequence[Item]) -> bool:
+    """Check whether any item is marked as rendered instead of acquired."""
+    return any(dictionary(item.get("properties")).get(SYNTHETIC) for item in items)
+
+
+def read_time(item: Item) -> pd.Timestamp:
+    """Read the time of acquisition, or the start of at most a day, in UTC; else a ValueError."""
+    properties = dictionary(item.get("properties"))
+    if properties.get("datetime"):
+        return _parse_time(properties["datetime"])
+    if not properties.get("start_datetime"):
+        raise ValueError("it has no date")
+    start = _parse_time(properties["start_datetime"])
+    end = _parse_time(properties.get("end_datetime") or properties["start_datetime"])
+    if end - start > timedelta(days=1):
+        raise ValueError(f"it spans {start.date()} to {end.date()}; give it one datetime")
+    return start
+
+
+def _parse_time(text: Any) -> pd.Timestamp:
+    try:
+        # Some archives append a Z to times that already have an offset.
+        time = datetime.fromisoformat(text.upper().removesuffix("Z"))
+        time = time.astimezone(UTC).replace(tzinfo=None) if time.tzinfo else time
+        return pd.Timestamp(time).as_unit("ns")
+    except (AttributeError, ValueError, OverflowError):
+        raise ValueError(f"its date {text!r} cannot be read") from None
+
+
+def read_box(item: Item) -> Box | None:
+    """Read the box of an item without heights, with longitudes within 180 degrees, if valid."""
+    with suppress(TypeError, ValueError, OverflowError):
+        corners = np.array(item.get("bbox"), float).reshape(2, -1)
+        (west, south), (east, north) = corners[:, :2].tolist()
+        if np.isfinite(corners).all() and corners.shape[1] <= 3:
+            if east - west < 360:
+                west, east = ((x + 180) % 360 - 180 if abs(x) > 180 else x for x in (west, east))
+            return west, south, east, north
+    return None
+
+
+def read_footprint(item: Item) -> shapely.Geometry | None:
+    """Read the area in which an item has data, in degrees."""
+    with suppress(Exception):  # an archive may write anything as a geometry
+        shape = shapely.make_valid(shapely.geometry.shape(item["geometry"]))
+        if shape.area > 0:
+            return shape
+    return box_polygon(box) if (box := read_box(item)) else None
+
+
+def read_grid(item: Item, name: str) -> GeoBox | None:
+    """Read the grid that an item states for an asset; None if it has no valid one."""
+    asset = read_asset(item, name)
+    with suppress(ValueError, pyproj.exceptions.CRSError):
+        position = Position(**dictionary(item.get("properties")) | asset)
+        shape = position.shape or UNKNOWN_SHAPE
+        transform = position.transform and Affine(*position.transform[:6])
+        if not transform and position.shape:  # as in Copernicus Data Space
+            left, bottom, right, top = position.bbox
+            transform = Affine(
+                (right - left) / shape[1], 0, left, 0, (bottom - top) / shape[0], top
+            )
+        if asset and transform and not transform.is_degenerate:
+            return GeoBox(shape, transform, _read_crs(position, transform, read_box(item)))
+    return None
+
+
+def _read_crs(position: Position, transform: Affine, box: Box | None) -> CRS:
+    # pystac prepends the authority to every proj:epsg, so it may occur twice.
+    if code := re.fullmatch(r"(?:EPSG:)*(\d+)", str(position.code), re.I):
+        # Planetary Computer states the southern half of a zone for some scenes in the north.
+        is_southern = box and transform.f - DEGREE * box[3] > HALF_SOUTH
+        return CRS(utm_half(int(code[1]), bool(is_southern)) if box else int(code[1]))
+    if isinstance(position.definition, str):
+        return CRS(pyproj.CRS.from_wkt(position.definition))
+    # pyproj takes a dictionary with these keys for parameters of PROJ, which can name a file.
+    if position.definition and not {"init", "proj"} & position.definition.keys():
+        return CRS(pyproj.CRS.from_json_dict(position.definition))
+    raise ValueError("it has no projection")
+
+
+def read_scaling(asset: dict[str, Any]) -> tuple[float | None, float | None]:
+    """Read the scale and the offset of an asset in STAC 1.0 or 1.1; None where it has none."""
+    bands = asset.get("raster:bands") or asset.get("bands")
+    band = dictionary(bands[0]) if isinstance(bands, list) and bands else {}
+    fields = {key.removeprefix("raster:"): value for key, value in (asset | band).items()}
+    scale, offset = (pd.to_numeric(str(fields.get(key)), "coerce") for key in ("scale", "offset"))
+    return float(scale) if scale > 0 else None, float(offset) if np.isfinite(offset) else None
+
+
+def refuse_link(link: str, source: Source) -> str:
+    """Give the reason not to follow the link of an asset; empty if there is none."""
+    if is_remote(link) and redacted(link) != link:
+        return (
+            "its link contains a query or a password, which may be a credential and is not stored; "
+            "set the signing of the source instead"
+        )
+    if link.startswith("/vsi"):
+        return "its link names a GDAL file system; use a file or a URL"
+    if source.kind == "stac" or is_remote(link):
+        address = urlsplit(link)
+        if address.scheme not in ("http", "https", "s3"):
+            return "its link is not one of http, https or s3; a service cannot name local files"
+        is_here = address.scheme != "s3" and address.hostname in LOOPBACK
+        return "its link points to this machine" if is_here and source.is_remote else ""
+    if Path(link).exists() and not Path(link).is_file():
+        return "its link does not name a regular file"
+    folder, file = (Path(os.path.abspath(each)) for each in (str(source.path), link))  # noqa: PTH100
+    if file.is_relative_to(folder.parent) or os.environ.get(TRUST):
+        return ""
+    return (
+        f"its link points outside the folder of its ItemCollection; if you trust it, set {TRUST}=1"
+    )
+
+
+def describe_items(
+    items: Sequence[Item], source: Source, glacier: Glacier | None = None
+) -> tuple[pd.DataFrame, pd.DataFrame]:
+    """Make a table with one row for each item, and the table of files of `gdiv.scenes.load`.
+
+    An item that cannot be used has a ``reason``, and no files.
+    """
+    required = [source.image]
+    # If some scenes have a mask, scenes without one would pass with undetected clouds.
+    if source.mask and any(read_asset(item, source.mask) for item in items):
+        required.append(source.mask)
+    open_header = cache(lambda path: list_layers(str(path), "its file"))
+    scenes, files = [], []
+    for item in items:
+        scene: dict[str, Any] = {"id": read_id(item), "reason": ""}
+        try:
+            scene |= _describe_scene(item, source, glacier)
+            scene["reason"] = _find_fault(item, scene, required, source, glacier)
+            if not scene["reason"]:
+                files += _describe_files(item, scene, required, source, open_header)
+        except ValidationError as error:
+            fault = error.errors()[0]
+            scene["reason"] = f"could not be parsed: its {fault['loc'][0]} is {fault['input']!r}"
+        except DamageError as error:
+            scene["reason"] = f"could not be read ({error})"
+        except InputError as error:
+            scene["reason"] = str(error)
+        except (ValueError, TypeError) as error:
+            scene["reason"] = f"could not be parsed: {error}"
+        scenes.append(scene)
+    return pd.DataFrame(scenes), pd.DataFrame(files)
+
+
+def _describe_scene(item: Item, source: Source, glacier: Glacier | None) -> dict[str, Any]:
+    if not read_id(item):
+        raise ValueError("it has no id")
+    time = read_time(item)
+    stated = dictionary(item.get("properties"))
+    properties = Properties(**stated)
+    product = properties.product or read_id(item)
+    baseline = parse_baseline(properties.baseline or product)
+    tile = TILE.search(properties.tile.upper()) or TILE.search(product)
+    offset, offset_reason = _choose_offset(item, properties, baseline, source)
+    return {
+        "date": time,
+        "season_year": glacier and glacier.season.year_of(time.date()),
+        "orbit": properties.orbit or orbit_in_name(product, time) or None,
+        "tile": tile[1].zfill(5) if tile else "",
+        "platform": properties.platform,
+        "baseline": "" if np.isnan(baseline) else f"{baseline:05.2f}",
+        "cloud_cover": properties.cloud_cover,
+        "sun_azimuth": properties.sun_azimuth,
+        "sun_elevation": np.fmax(properties.sun_elevation, 90 - properties.sun_zenith),
+        "stated_offset": offset,
+        "offset_reason": offset_reason,
+        "footprint": read_footprint(item),
+        "filled_from": stated.get(FILLED, ""),
+    }
+
+
+def _choose_offset(
+    item: Item, properties: Properties, baseline: float, source: Source
+) -> tuple[float, str]:
+    """Choose the reflectance to add after scaling by the rule of the source, with the reason."""
+    asset = read_asset(item, source.image)
+    stated = read_scaling(asset)[1]
+    if asset.get(OWN_SCALE) and stated is not None:
+        return stated, "the asset's raster:bands"
+    if not isinstance(source.offset, str):
+        return source.offset, "fixed by the source"
+    # Earth Search keeps the offset in raster:bands after removing it from the pixels.
+    if source.offset != "baseline" and properties.is_offset_removed:
+        return 0.0, "removed, according to earthsearch:boa_offset_applied"
+    if source.offset == "raster" and stated is not None:
+        return stated, "the asset's raster:bands"
+    named = "unknown" if np.isnan(baseline) else f"{baseline:05.2f}"
+    return OFFSET if baseline >= OFFSET_BASELINE else 0.0, f"baseline {named}"
+
+
+def _find_fault(
+    item: Item, scene: dict[str, Any], required: list[str], source: Source, glacier: Glacier | None
+) -> str:
+    if missing := [name for name in required if not read_asset(item, name)]:
+        return f"asset {', '.join(missing)} is missing"
+    if scene["footprint"] is None:
+        return "has no location: neither geometry nor bbox"
+    if glacier and glacier.tile and scene["tile"] not in ("", glacier.tile):
+        return f"is tile {scene['tile']}, the study's is {glacier.tile}"
+    is_landsat_7 = re.fullmatch(r"landsat.?7", scene["platform"], re.I)
+    if is_landsat_7 and scene["date"].date() >= LANDSAT_7_FAILURE:
+        return "is from Landsat 7, whose scenes have had gaps since 2003"
+    assets = filter(None, (read_asset(item, name) for name in (*required, *source.colour.values())))
+    if reason := next(filter(None, (refuse_link(each["href"], source) for each in assets)), ""):
+        return reason
+    return "lies outside the season" if glacier and scene["season_year"] is None else ""
+
+
+def _describe_files(
+    item: Item,
+    scene: dict[str, Any],
+    required: list[str],
+    source: Source,
+    open_header: Callable[[Path], list[Layer]],
+) -> list[dict[str, Any]]:
+    """One row for each asset; a colour that cannot be read is left out."""
+    rows = []
+    for name in dict.fromkeys([*required, *source.colour.values()]):
+        if not (asset := read_asset(item, name)):
+            continue
+        link, number = asset["href"], int(asset.get("gdiv:band", 1))
+        try:
+            is_local = not is_remote(link)
+            layer = _find_layer(link, number, open_header) if is_local else None
+        except InputError:
+            if name in required:
+                raise
+            continue
+        is_classes = name == source.mask
+        nodata = np.nan if is_classes else float(asset.get("gdiv:nodata") or source.nodata or "nan")
+        rows.append(
+            {
+                "id": scene["id"],
+                "time": scene["date"],
+                "band": source.mask_kind if is_classes else name,
+                "link": layer.link if layer else link,
+                "number": number,
+                "grid": layer.grid if layer else read_grid(item, name),
+                "nodata": nodata,
+                "scale": (asset.get(OWN_SCALE) and read_scaling(asset)[0]) or source.scale,
+                "offset": scene["stated_offset"],
+                "is_signed": source.signing != "none",
+                "bucket": find_bucket(link),
+                # Archives give a new link, or at least a new time, to a scene that they change.
+                "version": str(asset.get("file:checksum") or item["properties"].get("updated")),
+            }
+        )
+    return rows
+
+
+def _find_layer(link: str, number: int, open_header: Callable[[Path], list[Layer]]) -> Layer:
+    """Find a band in a local file; items may lack its position, or state that before a crop."""
+    stored = stored_file(Path(link))
+    is_variable = stored.suffix.lower() in (".nc", ".nc4")
+    layers = open_header(stored if is_variable else Path(link))
+    own = [each for each in layers if each.link == link] or layers
+    layer = next((each for each in own if each.number == number), None)
+    if layer is None or layer.fault:
+        raise InputError(f"its file {layer.fault if layer else f'has no band {number}'}")
+    return layer

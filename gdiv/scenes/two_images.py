@@ -1,0 +1,445 @@
+"""Open two images as a pair with dates and one grid, from files or arrays, without a catalog."""
+
+import warnings
+from collections.abc import Callable, Sequence
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import Any, NamedTuple, TypeAlias
+
+import geopandas as gpd
+import numpy as np
+import numpy.typing as npt
+import pandas as pd
+import shapely
+import xarray as xr
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.errors import InputError, check_limit, listed
+from gdiv.base.files import redacted
+from gdiv.base.home import expanding_home
+from gdiv.pixels.arrays import Image, as_image
+from gdiv.pixels.contrast import describe_weights, merge_bands
+from gdiv.pixels.windows import shape_of
+from gdiv.scenes.axes import check_scale, place
+from gdiv.scenes.bands import (
+    FIRST_BAND,
+    GUESSED,
+    ONLY,
+    choose_layers,
+    describe_lack,
+    describe_layer,
+)
+from gdiv.scenes.clouds import with_masks
+from gdiv.scenes.companions import find_companion
+from gdiv.scenes.dates import DateError, day_comes_first, parse_date
+from gdiv.scenes.fetch import read_now
+from gdiv.scenes.folder import Folder, choose_time
+from gdiv.scenes.grid import choose_projection, grid_crs, map_scale, pixel_centres, with_crs
+from gdiv.scenes.listing import ARCHIVES, match_scene_list, read_date
+from gdiv.scenes.load import FILL_VALUES, hide_voids
+from gdiv.scenes.masks import MARGIN, SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
+from gdiv.scenes.outlines import read_area
+from gdiv.scenes.placing import (
+    SIMILAR,
+    cover,
+    describe_difference,
+    is_metric,
+    make_grid,
+    metric_grid,
+    spanning_grid,
+)
+from gdiv.scenes.rasters import SYNTHETIC_MARK, find_frame, is_remote, list_layers
+from gdiv.scenes.regridding import KERNEL, NODATA_KEYS, describe_resampling, resample
+from gdiv.scenes.sensors import orbit_in_name, orbit_in_tags
+from gdiv.scenes.sheets import TableError
+
+#: The two images of a pair.
+ROLES = ("reference", "secondary")
+
+#: Types of images and of dates that a user may pass.
+Picture: TypeAlias = str | Path | xr.DataArray | npt.NDArray[Any]
+Date: TypeAlias = str | datetime | np.datetime64
+
+HINT = 'give dates=("2020-08-03", "2021-08-08"), or --dates 2020-08-03 2021-08-08'
+
+
+class PairImage(NamedTuple):
+    """An image whose pixels have not been read."""
+
+    name: str
+    grid: GeoBox
+    read: Callable[[GeoBox], Image]
+    time: Any
+    orbit: int
+    is_synthetic: bool
+    #: How well the name of its band fits, as in `gdiv.scenes.bands`.
+    rank: int = ONLY
+
+
+@expanding_home
+def open_pair(
+    reference: Picture,
+    secondary: Picture,
+    *,
+    outline: str | Path | gpd.GeoDataFrame | None = None,
+    stable: str | Path | gpd.GeoDataFrame | None = None,
+    unstable: str | Path | gpd.GeoDataFrame | None = None,
+    dates: tuple[Date, Date] | None = None,
+    margin: float | None = None,
+    band: int | str | None = None,
+    nodata: float | None = None,
+    geobox: GeoBox | None = None,
+) -> xr.Dataset:
+    """Open two images of the same area as a pair that can be matched.
+
+    Parameters
+    ----------
+    reference, secondary : path, xarray.DataArray or ndarray of shape (H, W)
+        The earlier and the later image. Files may be of any format that GDAL reads. The folder or
+        the zip or tar archive of a downloaded product stands for its near-infrared band. The images
+        are cropped to their common area. If they are not on one grid of square pixels in metres,
+        they are resampled once, with a warning.
+    outline : path or geopandas.GeoDataFrame, optional
+        Polygons of the ice or other moving terrain. Only two kilometres around them are read.
+        Ground outside them counts as stable and is used to register the images and to estimate
+        errors.
+    stable : path or geopandas.GeoDataFrame, optional
+        Polygons of stable ground, without water and other glaciers; ice inside `outline` is
+        excluded. Without `outline` and `stable`, the images are not registered.
+    unstable : path or geopandas.GeoDataFrame, optional
+        Polygons of other moving terrain, such as a neighbouring glacier; by default a file named
+        ``unstable`` beside the reference. Ground within `margin` of them is not stable.
+    dates : tuple of two dates, optional
+        Dates as strings, datetimes or Timestamps. By default, they are read from the coordinate
+        ``time`` of DataArrays and netCDF files, or from file names. Where an image has several
+        times, the dates choose among them.
+    margin : float, optional
+        Minimum distance of stable ground from the ice, in metres. The default of 100 m suits pixels
+        of 10 m and outlines that are a few years old; `gdiv.make_masks` narrows it for finer ones.
+    band : int or str, optional
+        Number of the band of the files, from 1, or a name such as "red" or "B04". By default near
+        infrared, which is best on ice, if a band has such a name, otherwise the first band.
+        Several, separated by commas, are merged into one image, each weighted by what it shows.
+    nodata : float, optional
+        Value of pixels without data; by default that of the file, 0, common fill values, such as
+        -9999, and the value that fills a corner of the image.
+    geobox : odc.geo.geobox.GeoBox, optional
+        Grid of images given as NumPy arrays.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``reference`` and ``secondary``, float32 ``(y, x)``, NaN where there is no data; with
+        `outline`, the mask ``glacier``; with `outline` or `stable`, the mask ``stable``.
+        Coordinate ``map_scale``, map distance per ground distance. Attributes:
+        ``reference_date``, ``secondary_date``, ``spacing`` (m), ``crs`` (WKT), ``synthetic`` if a
+        file is marked as such, and ``relative_orbits``, such as "108 65" or "unknown unknown", from
+        a ``scenes.csv`` beside the files, their tags or their names. ``resampled`` states which
+        image was resampled and to which grid; it is absent if none was.
+
+    Raises
+    ------
+    InputError
+        If a file cannot be read, dates are missing or in the wrong order, or no pixel has data in
+        both images.
+    LimitError
+        If the area to match has too many pixels (`gdiv.base.errors`).
+
+    See Also
+    --------
+    gdiv.velocity_from_pair : Compute the velocity between the two images.
+
+    Examples
+    --------
+    >>> from affine import Affine
+    >>> grid = GeoBox((64, 64), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
+    >>> images = np.random.default_rng(0).normal(size=(2, 64, 64))
+    >>> pair = open_pair(*images, geobox=grid, dates=("2020-08-01", "2021-08-01"))
+    >>> pair.sizes["x"], pair.attrs["spacing"]
+    (64, 10.0)
+    """
+    check_margin(margin)
+    given = None if dates is None else parse_two_dates(dates)
+    bands = [name.strip() for name in ("" if band is None else str(band)).split(",")]
+    layers = [
+        [_open_image(image, name, nodata, geobox, date) for name in bands]
+        for image, date in zip((reference, secondary), given or (None, None), strict=True)
+    ]
+    images = [own[0] for own in layers]
+    _check_images(images)
+    start, end = given or parse_two_dates([image.time for image in images])
+    middle = start + (end - start) / 2
+
+    ice = None if outline is None else read_area(outline, "outline", images[0].grid, middle)
+    grid = common_grid(images, ice)
+    check_limit("pixels", grid.width * grid.height, f"the area to match in {images[0].name}")
+    pixels = np.array([[layer.read(grid) for layer in own] for own in layers])
+    attributes = _describe_images(images, grid)
+    if len(bands) > 1:
+        pixels, weights = merge_bands(pixels)
+        attributes["bands"] = describe_weights(bands, weights)
+    first, second = np.reshape(pixels, (2, *grid.shape.yx))
+    if not (np.isfinite(first) & np.isfinite(second)).any():
+        raise InputError(
+            "no pixel has data in both images; check their band, their no-data value and the "
+            "position of the outline"
+        )
+
+    pair = xr.Dataset(
+        {"reference": (("y", "x"), first), "secondary": (("y", "x"), second)}, pixel_centres(grid)
+    )
+    pair = with_crs(pair, grid_crs(grid).to_wkt())
+    if ice is not None or stable is not None:
+        if unstable is None and isinstance(reference, str | Path) and Path(reference).exists():
+            unstable = find_companion(Path(reference).parent, UNSTABLE_FILE)
+        pair = with_masks(pair, draw_masks(ice, grid, middle, margin, stable, unstable))
+        if not pair.stable.any():
+            warnings.warn(
+                f"no stable pixel is farther than {MARGIN if margin is None else margin:g} m from "
+                "the ice, so the images are not registered; pass a smaller margin",
+                stacklevel=3,
+            )
+    attributes |= {"reference_date": start.isoformat(), "secondary_date": end.isoformat()}
+    return pair.assign_coords(map_scale=map_scale(grid).variable).assign_attrs(attributes)
+
+
+def parse_two_dates(dates: Any) -> tuple[pd.Timestamp, pd.Timestamp]:
+    """Read the dates of the reference and of the later secondary, in UTC."""
+    given = [dates] if isinstance(dates, str) else list(dates)
+    if len(given) != 2:
+        raise InputError(f"two dates are needed, got {len(given)}; {HINT}")
+    parsed = []
+    for date in given:
+        try:
+            parsed.append(parse_date(date, day_comes_first(given)))
+        except DateError as error:
+            raise InputError(f"{date!r} {error}; {HINT} (YYYY-MM-DD)") from None
+    start, end = parsed
+    day = start.normalize()
+    if start == end or (day == end.normalize() and day in (start, end)):  # one has no time
+        raise InputError(f"both images are dated {start:%Y-%m-%d}; {HINT}")
+    if start > end:
+        raise InputError(
+            f"the reference ({start:%Y-%m-%d}) must be earlier than the secondary "
+            f"({end:%Y-%m-%d}); swap the images, or give both dates in the same order"
+        )
+    return start, end
+
+
+def _open_image(
+    image: Any, band: str, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
+) -> PairImage:
+    if isinstance(image, str | Path):
+        opened = _open_file(str(image), band, nodata, date)
+    else:
+        opened = _open_array(image, nodata, geobox, date)
+    if date is None and pd.isna(opened.time):
+        fault = f"{opened.name} has no date in its name" if isinstance(image, str | Path) else ""
+        raise InputError(f"{fault or 'arrays have no dates'}; {HINT}")
+    return opened
+
+
+def _open_file(link: str, band: str, nodata: float | None, date: pd.Timestamp | None) -> PairImage:
+    """Open a file, or the tiles in the folder or archive of one product."""
+    path = Path(link.partition("?")[0] if is_remote(link) else link)  # a signature has dates too
+    name = redacted(path.name)
+    if not is_remote(link) and (path.is_dir() or path.suffix.lower() in ARCHIVES):
+        files = Folder(path, needs_dates=False).find(band)
+        if files.time.dt.date.nunique() > 1:
+            raise InputError(
+                f"{path} contains {len(files)} images that may be matched, such as "
+                f"{files.id.iloc[0]} and {files.id.iloc[-1]}; pass one of them"
+            )
+        tiles = files.to_dict("records")
+        stated = None if pd.isna(tiles[0]["time"]) else tiles[0]["time"]
+    else:
+        layers = list_layers(link, name, any_format=True)
+        choices = choose_layers(layers, f"{path.parent.name}/{name}", band)
+        if not choices:
+            raise InputError(describe_lack(layers, name, band))
+        choice = choices[_choose_time([each.layer.time for each in choices], date, name)]
+        tiles, stated = [describe_layer(choice, name)], choice.layer.time
+
+    listed_row = _look_up(path)
+    named = Path(path.name) if is_remote(link) else path
+    time = (
+        date
+        or choose_time(listed_row.get("time"), read_date(path) if path.is_dir() else stated, named)
+        or stated
+    )
+    orbit = listed_row.get("orbit") or tiles[0]["orbit"] or orbit_in_name(str(path), time)
+    voids = {} if nodata is None else {"nodata": float(nodata), "void": nodata}
+
+    def read(grid: GeoBox) -> Image:
+        joined = np.full(grid.shape.yx, np.nan, np.float32)
+        for tile in tiles:
+            part = read_now(tile | voids | {"band": "image", "time": pd.Timestamp(0)}, grid)
+            joined = np.where(np.isnan(joined), part, joined)
+        return joined
+
+    grids = [tile["grid"] for tile in tiles]
+    grid = spanning_grid(grids[0], grids) if len(grids) > 1 else grids[0]
+    return PairImage(name, grid, read, time, int(orbit), tiles[0]["is_synthetic"], tiles[0]["rank"])
+
+
+def _look_up(image: Path) -> pd.Series:
+    """Find an image in the table of its folder or the one above; a fault is only a warning."""
+    image = image.absolute()
+    for folder in image.parents[:2]:
+        try:
+            if rows := match_scene_list(folder, [image])[0]:
+                return rows[image].dropna()
+        except (TableError, InputError) as error:
+            warnings.warn(f"dates and orbits in {folder} are not used: {error}", stacklevel=2)
+    return pd.Series()
+
+
+def _choose_time(times: Any, date: pd.Timestamp | None, name: str) -> int:
+    """Index of the only time, or of the nearest one on the day of a date."""
+    if len(times) == 1:
+        return 0
+    index = pd.DatetimeIndex(times)
+    if date is None or date.normalize() not in index.normalize():
+        raise InputError(
+            f"{name} has {len(index)} times ({listed(index.strftime('%Y-%m-%d'))}); choose two of "
+            f"them with dates=(..., ...), or --dates DATE DATE"
+        )
+    on_day = np.flatnonzero(index.normalize() == date.normalize())
+    return int(on_day[np.argmin(abs(index[on_day] - date))])
+
+
+def _open_array(
+    image: Any, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
+) -> PairImage:
+    if isinstance(image, xr.Dataset):
+        raise InputError("a Dataset has several variables; choose one, such as dataset['nir']")
+    tags: dict[Any, Any] = {}
+    if isinstance(image, xr.DataArray):
+        name = "the DataArray"
+        for axis in [dim for dim in image.dims if image[dim].dtype.kind == "M"]:
+            image = image.isel({axis: _choose_time(image[axis].values, date, name)})
+            image = image.assign_coords(time=image[axis].values)
+        # stackstac keeps properties as coordinates.
+        tags = image.attrs | {
+            k: c.values.ravel()[0] for k, c in image.coords.items() if c.size == 1
+        }
+        image = image.squeeze(drop=True)
+        if image.ndim != 2:
+            raise InputError(f"{name} has the dimensions {image.dims}; select one band, (y, x)")
+        data, geobox, _ = place(image.to_dataset(name="image", promote_attrs=True), name)
+        pixels = data.image.transpose("y", "x")
+    elif geobox is None:
+        raise InputError("arrays need a grid: open_pair(..., geobox=odc.geo.geobox.GeoBox(...))")
+    else:
+        name, pixels = "the array", image if hasattr(image, "shape") else np.asarray(image)
+        if tuple(pixels.shape) != geobox.shape.yx:
+            raise InputError(
+                f"shape {pixels.shape} of the array must be {geobox.shape.yx} (GeoBox)"
+            )
+    stored = make_grid(geobox.shape.yx, geobox.crs, geobox.affine, name)
+    if tags or isinstance(image, xr.DataArray):
+        check_scale(stored, name)
+    declared = [value for key in NODATA_KEYS for value in np.ravel(tags.get(key, []))]
+    read = partial(_read_array, pixels, stored, declared, nodata, name)
+    is_synthetic = SYNTHETIC_MARK in tags or SYNTHETIC_MARK.upper() in tags
+    return PairImage(name, stored, read, tags.get("time"), orbit_in_tags(tags), is_synthetic)
+
+
+def _read_array(
+    pixels: Any, stored: GeoBox, declared: list[Any], nodata: float | None, name: str, grid: GeoBox
+) -> Image:
+    def read(window: Any) -> Image:
+        try:
+            return as_image(pixels[window]).astype(np.float32)
+        except ValueError as error:
+            raise InputError(f"{name} cannot be matched: {error}") from None
+
+    usual = [0, *FILL_VALUES, find_frame(read, stored.shape.yx)] if nodata is None else [nodata]
+    window = cover(stored, grid, KERNEL)
+    image = hide_voids(read(window), np.array([*declared, *usual], np.float32))
+    return resample(xr.Variable(("y", "x"), image), stored[window], grid).values
+
+
+def _check_images(images: Sequence[PairImage]) -> None:
+    """Refuse two different bands, and warn of a guessed one and of two orbits."""
+    ranks = [image.rank for image in images]
+    if min(ranks) < ONLY and max(ranks) == GUESSED:
+        raise InputError(
+            "only one of the images has a band described as near infrared; choose the band of both "
+            "by its number: band=N, or --bands N"
+        )
+    if GUESSED in ranks:
+        warnings.warn(FIRST_BAND, stacklevel=4)
+    first, second = sorted(image.orbit for image in images)
+    if first and first != second:
+        warnings.warn(
+            f"the images are from the orbits {first} and {second}, which displaces steep ground "
+            f"and looks like motion; use images of one orbit",
+            stacklevel=4,
+        )
+
+
+def _describe_images(images: Sequence[PairImage], grid: GeoBox) -> dict[str, Any]:
+    """Make the attributes of a pair but its dates, and warn if an image is resampled."""
+    attributes: dict[str, Any] = {
+        "spacing": float(grid.affine.a),
+        "crs": grid_crs(grid).to_wkt(),
+        "relative_orbits": " ".join(str(image.orbit or "unknown") for image in images),
+    }
+    if any(image.is_synthetic for image in images):
+        attributes[SYNTHETIC_MARK] = "true"
+    differences = (describe_difference(image.grid, grid) for image in images)
+    reasons = [
+        f"the {role} ({each})" for role, each in zip(ROLES, differences, strict=True) if each
+    ]
+    if reasons:
+        attributes["resampled"] = f"{' and '.join(reasons)} {describe_resampling(grid)}"
+        warnings.warn(f"resampled {attributes['resampled']}", stacklevel=4)
+    return attributes
+
+
+def common_grid(images: Sequence[PairImage], ice: gpd.GeoDataFrame | None) -> GeoBox:
+    """Make a grid of square pixels in metres over the common area of images, around the ice.
+
+    It is part of the first grid that needs no resampling, or else of the reference's metric grid.
+    Much smaller pixels than those of the other image would show details of one image only.
+    """
+    placed = [(image.grid, image.name) for image in images]
+    if ice is not None:  # the projection of a large mosaic is judged at the ice
+        placed = [
+            (grid if is_metric(grid, name) else _near(ice, grid), name) for grid, name in placed
+        ]
+    metric = [metric_grid(*each) for each in sorted(placed, key=lambda each: not is_metric(*each))]
+    coarsest = max(grid.affine.a for grid in metric)
+    common = next(grid for grid in metric if SIMILAR * grid.affine.a >= coarsest)
+    for other, _ in placed:
+        near = cover(other, common, margin=1)  # all of it may be too large for this projection
+        window = cover(common, other[near]) if all(shape_of(near)) else near
+        if min(shape_of(window)) < 2:
+            raise InputError("the images do not overlap; check their CRS and position")
+        common = common[window]
+    if ice is None:
+        return common
+    box = _shown(ice, common).total_bounds + SURROUNDINGS * np.array([-1, -1, 1, 1])
+    return common[cover(common, GeoBox.from_bbox(tuple(box), common.crs, shape=(8, 8), tight=True))]
+
+
+def _shown(ice: gpd.GeoDataFrame, grid: GeoBox) -> gpd.GeoDataFrame:
+    """Polygons that touch a grid, in its CRS."""
+    polygons = ice.to_crs(grid_crs(grid).to_wkt())
+    shown = polygons[polygons.intersects(shapely.box(*grid.boundingbox))]
+    if shown.empty:
+        raise InputError(
+            "the outline has no polygon within the images; check its shapes, CRS and position"
+        )
+    return shown
+
+
+def _near(ice: gpd.GeoDataFrame, grid: GeoBox) -> GeoBox:
+    """Part of a grid in any projection that includes the surroundings of polygons."""
+    shown = _shown(ice, grid)
+    centre = shown.iloc[:1].representative_point().to_crs(4326).iloc[0]
+    zone = f"EPSG:{choose_projection(centre.x, centre.y)}"
+    box = shapely.box(*shown.to_crs(zone).total_bounds).buffer(2 * SURROUNDINGS)
+    return grid[cover(grid, GeoBox.from_bbox(box.bounds, zone, resolution=1))]
