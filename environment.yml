@@ -13,7 +13,7 @@ dependencies:
   - charset-normalizer>=3.4
   - dask>=2025.1
   - distributed>=2025.1
-  - filelock>=3.16
+  - filelock>=3.25
   - fsspec>=2025.1
   - geopandas>=1.0
   - holoviews>=1.20
@@ -35,6 +35,7 @@ dependencies:
   - papermill>=2.6
   - planetary-computer>=1
   - pooch>=1.8.2
+  - psutil>=5.9
   - pyarrow>=21
   - pydantic>=2.11
   - pyproj>=3.7

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import benches  # noqa: F401
 from code_identity import BOOKKEEPING, digest, hash_code, hash_content, hash_values
+from imported_files import IMPORT, follow_imports
 from method_versions import identify_methods
 from recipes import PUBLISHED, RECIPES, Recipe
 
-from gdiv.base.imported_files import IMPORT, follow_imports
 from gdiv.catalog import built_in_catalog
 from gdiv.validation.real_data.sets import identify_set
 

@@ -1,10 +1,8 @@
-"""Read, replace, move and lock files safely.
+"""Read, replace, move and lock files safely: a killed process never leaves a partial file.
 
-Text files may have any encoding, network reads may fail temporarily, and a killed process must
-never leave a partial file. Stores may also be on an object store, such as S3.
+Stores may also be on an object store, such as S3.
 """
 
-import codecs
 import errno
 import hashlib
 import itertools
@@ -13,35 +11,28 @@ import os
 import re
 import shutil
 import socket
-import sys
 import tempfile
 import textwrap
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from datetime import datetime
 from functools import cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TextIO, TypeAlias, TypeVar, Union
+from typing import TYPE_CHECKING, Any, TypeAlias, Union
+
+import charset_normalizer
+from filelock import FileLock, Timeout
 
 from gdiv.base.errors import StudyError
-
-if sys.platform == "win32":
-    import msvcrt
-else:
-    import fcntl
 
 if TYPE_CHECKING:
     from upath import UPath
 
-T = TypeVar("T")
 #: Path of a file or store, local or of any file system of fsspec.
 Location: TypeAlias = Union[Path, "UPath"]
-#: Attempts to read a file, in addition to those of GDAL itself.
-ATTEMPTS = 3
-#: Seconds before the second attempt; doubled before each further one.
-PAUSE = 1.0
+#: Encodings of the text files that Western editors and spreadsheets write.
+ENCODINGS = ["utf_8", "utf_16", "cp1252", "latin_1"]
 #: Seconds between the attempts to rename a file.
 RENAME_PAUSES = (0.01, 0.05, 0.2, 1.0)
 #: File without which a Zarr store cannot be opened.
@@ -56,28 +47,19 @@ QUERY = re.compile(r"(?<![\w/])(\w[\w+.-]*://[^\s'\"<>?]*)\?[^\s'\"<>)\]]*")
 PART = r"\.\d+-\d+\.(part|old)(\..*)?"
 #: File that is locked while a command works in a folder.
 LOCK = "run.lock"
-#: Offset of the byte locked on Windows, far beyond the text of the file.
-LOCKED_BYTE = 1 << 20
-#: Operating system errors that indicate that another process holds the lock.
-LOCK_ERRORS = (errno.EACCES, errno.EAGAIN, errno.EDEADLK, errno.EWOULDBLOCK)
-#: Seconds between two attempts to take a lock.
-LOCK_PAUSE = 0.2
 
 
 def read_text(path: str | Path) -> str:
-    """Read a regular file as UTF-16 (with a byte order mark), UTF-8 or else Windows-1252.
-
-    Windows-1252 is the superset of Latin-1 that Western editors write.
-    """
+    """Read a regular file in any of `ENCODINGS`."""
     if Path(path).exists() and not Path(path).is_file():
         raise OSError(f"{path} is not a regular file")  # reading a pipe would block forever
-    content = Path(path).read_bytes()
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        return content.decode("utf-16")
-    try:
-        return content.decode("utf-8-sig")
-    except UnicodeDecodeError:
-        return content.decode("cp1252", errors="replace")
+    return decode_text(Path(path).read_bytes())
+
+
+def decode_text(content: bytes) -> str:
+    """Decode the bytes of a file; samples of it would often misread a degree sign."""
+    readings = charset_normalizer.from_bytes(content, steps=1, chunk_size=0, cp_isolation=ENCODINGS)
+    return str(readings.best())
 
 
 def redacted(text: str) -> str:
@@ -289,18 +271,6 @@ def _temporary_folder(*_parts: str) -> Path:
     return Path(tempfile.mkdtemp())
 
 
-def retry(
-    read: Callable[[], T], errors: tuple[type[Exception], ...] = (OSError, RuntimeError)
-) -> T:
-    """Repeat a remote read after one of some errors; raise the last attempt's error."""
-    for attempt in range(ATTEMPTS - 1):
-        try:
-            return read()
-        except errors:
-            time.sleep(PAUSE * 2**attempt)
-    return read()
-
-
 def short_message(error: BaseException) -> str:
     """Shorten an error to whole words without links, which may hold a signature or a name."""
     text = re.sub(r"\S*/\S*", "its file", _find_network_fault(error) or str(error))
@@ -331,67 +301,24 @@ def locked(
     """Lock an existing folder; if another run uses it, `wait` or raise a `StudyError`.
 
     The operating system releases the lock when the process ends for any reason, so a killed run
-    leaves no stale lock. On file systems without locks, the run proceeds unprotected. `option` is
-    for the message. Without `keep_file`, the file of the lock is removed at the end.
+    leaves no stale lock. `option` is for the message. Without `keep_file`, the file of the lock is
+    removed at the end.
     """
-    path = folder / LOCK
-    file = _acquire(path, wait, option)
+    lock = FileLock(folder / LOCK, blocking=wait)
     try:
-        _clear(file)
-        since = datetime.now().astimezone().isoformat(sep=" ", timespec="seconds")
-        json.dump({"process": os.getpid(), "host": socket.gethostname(), "since": since}, file)
-        file.flush()
+        lock.acquire()
+    except Timeout:
+        raise StudyError(
+            f"{folder} is in use by another run; wait for it, stop it, or name another folder: "
+            f"{option} DIR"
+        ) from None
+    except OSError as error:
+        if error.errno not in (errno.ENOLCK, errno.ENOTSUP):  # some network disks have no locks
+            raise not_writable(folder, error, option) from None
+    try:
         yield
     finally:
-        with file:
-            _clear(file)  # the name of the machine must not stay in the file
-            if not keep_file:
-                if sys.platform == "win32":  # it removes only files that no process has open
-                    file.close()
-                with suppress(OSError):
-                    path.unlink()
-
-
-def _acquire(path: Path, wait: bool, option: str) -> TextIO:
-    """Open and lock the file that has the name `path`."""
-    while True:
-        try:
-            file = path.open("a+", encoding="utf-8")
-        except OSError as error:
-            raise not_writable(path.parent, error, option) from None
-        is_free = _lock(file)
-        with suppress(FileNotFoundError):  # its last holder may have removed it meanwhile
-            if is_free and os.path.samestat(os.fstat(file.fileno()), path.stat()):
-                return file
-        file.close()
-        if not (is_free or wait):
-            raise StudyError(f"{path.parent} is in use by another run{_holder(path, option)}")
-        time.sleep(LOCK_PAUSE)
-
-
-def _lock(file: TextIO) -> bool:
-    """Lock an open file, unless another process holds it."""
-    try:
-        if sys.platform == "win32":
-            # On Windows, locked bytes cannot be read by others, so lock one beyond the text.
-            file.seek(LOCKED_BYTE)
-            msvcrt.locking(file.fileno(), msvcrt.LK_NBLCK, 1)
-        else:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError as error:
-        return error.errno not in LOCK_ERRORS  # the file system has no locks
-    return True
-
-
-def _clear(file: TextIO) -> None:
-    file.seek(0)
-    file.truncate()
-
-
-def _holder(path: Path, option: str = "--workspace") -> str:
-    try:
-        record = json.loads(path.read_text(encoding="utf-8"))
-        holder = " (process {process} on {host}, since {since})".format(**record)
-    except (OSError, ValueError, KeyError, TypeError):
-        holder = ""
-    return f"{holder}; wait for it, stop it, or name another folder: {option} DIR"
+        if not keep_file:
+            with suppress(OSError):  # Windows refuses it, but removes the file with the lock
+                (folder / LOCK).unlink()
+        lock.release()

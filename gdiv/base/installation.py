@@ -38,25 +38,16 @@ def shipped_path(name: str) -> Path:
 
 
 def use_own_projections() -> None:
-    """Let rasterio use the PROJ database that its wheel includes, and leave the environment alone.
+    """Hide another program's database of projections from a rasterio that has its own.
 
-    Rasterio prefers the database that ``PROJ_DATA`` or ``PROJ_LIB`` names. QGIS, conda and PostGIS
-    name that of their own version of PROJ there, in which rasterio finds no projection. pyproj and
-    pyogrio ignore it.
+    QGIS, conda and PostGIS name that of their own version of PROJ in ``PROJ_DATA`` or ``PROJ_LIB``.
+    Rasterio prefers it, and then fails on every projection. Child processes keep the variables.
     """
-    foreign = {os.environ[name] for name in ("PROJ_DATA", "PROJ_LIB") if name in os.environ}
-    rasterio = find_spec("rasterio") if foreign else None
-    if not (rasterio and rasterio.origin):
-        return
-    own = Path(rasterio.origin).with_name("proj_data")
-    if not own.is_dir():
-        return
-    from rasterio import _env
-
-    # Every `rasterio.Env` passes the variable to this function again, so one call is not enough.
-    set_path = _env.set_proj_data_search_path
-    _env.set_proj_data_search_path = lambda path: set_path(str(own) if path in foreign else path)
-    set_path(str(own))
+    names = {"PROJ_DATA", "PROJ_LIB"} & set(os.environ)
+    rasterio = find_spec("rasterio") if names else None
+    if rasterio and rasterio.origin and Path(rasterio.origin).with_name("proj_data").is_dir():
+        for name in names:
+            os.putenv(name, os.environ.pop(name))
 
 
 @cache

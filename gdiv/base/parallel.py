@@ -7,12 +7,10 @@ import threading
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
-from importlib.machinery import PathFinder
 from itertools import islice
 from operator import call
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 from uuid import uuid4
 
@@ -30,9 +28,6 @@ if TYPE_CHECKING:
 
 #: Environment variables with the threads of a process. PyTorch and BLAS follow the first.
 VARIABLES = ("OMP_NUM_THREADS", "NUMBA_NUM_THREADS", "OPENCV_FOR_THREADS_NUM", "DASK_NUM_WORKERS")
-#: Checks for new work before an idle thread sleeps: some tens of microseconds, enough to bridge the
-#: gap between two operations of PyTorch. Without them, two threads train no faster than one.
-SPINS = 1000
 Item = TypeVar("Item")
 Result = TypeVar("Result")
 #: Maximum number of tasks computed in parallel by the threads of this machine.
@@ -59,36 +54,26 @@ THREADS = dask.threaded.get
 _IDLE_POOLS: dict[tuple[int, int], ThreadPoolExecutor] = {}
 
 
-def let_idle_threads_sleep() -> None:
-    """Keep idle threads of PyTorch's OpenMP from spinning, unless the environment has a setting.
-
-    GNU's OpenMP reads its settings once, when it is loaded. This function loads it with two
-    variables that are set only for that moment, so it has no effect after PyTorch is imported.
-    """
-    torch = None if "OMP_WAIT_POLICY" in os.environ else PathFinder.find_spec("torch")
-    if not (torch and torch.origin):
-        return
-    folders = (Path(torch.origin).with_name("lib"), Path(sys.prefix, "lib"))  # a wheel, or conda
-    library = next((path for folder in folders for path in folder.glob("libgomp*.so*")), None)
-    if library is None:
-        return
-    settings = {"OMP_WAIT_POLICY": "PASSIVE", "GOMP_SPINCOUNT": str(SPINS)}
-    added = {name: value for name, value in settings.items() if name not in os.environ}
-    os.environ.update(added)
-    try:
-        with suppress(OSError):  # PyTorch reports a broken installation itself
-            ctypes.CDLL(str(library)).omp_get_max_threads()
-    finally:
-        for name in added:
-            del os.environ[name]
-
-
 def count_cores() -> int:
     """Return ``DASK_NUM_WORKERS``, or else the number of cores granted to this process.
 
     In a container or a batch job, these are often a small part of the cores of the machine.
     """
     return int(dask.config.get("num_workers", None) or dask.system.cpu_count())
+
+
+def memory_limit() -> int:
+    """Return the bytes that Dask finds for this machine, container or job."""
+    from distributed.system import MEMORY_LIMIT
+
+    return int(MEMORY_LIMIT)
+
+
+def return_freed_memory() -> None:
+    """Give freed memory back to the system. Each thread would keep its own, up to gigabytes."""
+    malloc_trim = getattr(ctypes.CDLL(None), "malloc_trim", None) if os.name == "posix" else None
+    if malloc_trim is not None:
+        malloc_trim(0)
 
 
 def share_cores(processes: int) -> dict[str, str]:

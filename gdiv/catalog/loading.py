@@ -10,11 +10,11 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import charset_normalizer
 import yaml
 from pydantic import ValidationError
 from pydantic_core import ErrorDetails
 
+from gdiv.base.files import read_text
 from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.home import expand_home
 from gdiv.base.installation import shipped_path
@@ -26,8 +26,6 @@ from gdiv.catalog.retired import OF_CATALOG, drop_retired
 CATALOG_FILE = shipped_path("data_catalog.yaml")
 #: Environment variable with the path of the user's catalog, inherited by the notebooks' kernels.
 OWN_CATALOG = "GDIV_CATALOG"
-#: Encodings of the user's catalog, of which the first valid one is taken, without judging a sample.
-ENCODINGS = ["utf_8", "utf_16", "cp1252", "latin_1"]
 #: Tag of a YAML merge key, ``<<``, whose keys may be overridden.
 MERGE_TAG = "tag:yaml.org,2002:merge"
 
@@ -135,7 +133,7 @@ def _anchor_paths(entry: Any, keys: tuple[str, ...], folder: Path) -> None:
 
 def _read_own(own: Path) -> dict[str, dict[str, Any]]:
     try:
-        content = _parse(_decode(own), own.name)
+        content = _parse(read_text(own), own.name)
     except OSError as error:
         raise CatalogError(f"the catalog {own} cannot be read: {error.strerror or error}") from None
     is_map = isinstance(content, dict)
@@ -145,13 +143,6 @@ def _read_own(own: Path) -> dict[str, dict[str, Any]]:
         kinds = ", ".join(kind for kind in Catalog.model_fields if kind != FORMAT_KEY)
         raise CatalogError(f"{own.name} must contain mappings of entries under any of: {kinds}")
     return content
-
-
-def _decode(path: Path) -> str:
-    if path.exists() and not path.is_file():  # reading a pipe would block forever
-        raise OSError("it is not a regular file")
-    decoded = charset_normalizer.from_path(path, steps=1, chunk_size=0, cp_isolation=ENCODINGS)
-    return str(decoded.best())
 
 
 class _UniqueKeys(yaml.SafeLoader):

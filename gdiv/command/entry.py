@@ -2,6 +2,7 @@
 
 import argparse
 import atexit
+import ctypes
 import errno
 import gc
 import os
@@ -10,7 +11,6 @@ import warnings
 
 from gdiv.base.errors import FixableError
 from gdiv.base.home import expand_home
-from gdiv.base.startup import prepare_process, save_addresses
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.command import export, regions, scenes, studies
 from gdiv.command.parser import make_parser
@@ -82,11 +82,20 @@ COMMANDS = {
 }
 
 
+def _save_addresses() -> None:
+    """Let all threads share one heap if ``ulimit -v`` caps the addresses; each reserves 64 MB."""
+    if sys.platform == "linux":
+        import resource
+
+        mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
+        if mallopt and resource.getrlimit(resource.RLIMIT_AS)[0] != resource.RLIM_INFINITY:
+            mallopt(-8, 1)  # M_ARENA_MAX
+
+
 def main(argv: list[str] | None = None) -> int:
     """Run the command and return its exit status; a `FixableError` prints no traceback."""
     if argv is None:  # the process is that of the command, not of a user's program
-        prepare_process()
-        save_addresses()
+        _save_addresses()
         gc.freeze()  # the imported modules stay in use
         gc.set_threshold(*COLLECTIONS)
         atexit.register(gc.freeze)  # nothing needs to be collected at its end

@@ -2,7 +2,7 @@
 
 Colour maps are perceptually uniform and safe for colour-blind readers. All speeds of a glacier
 share the colour limits of its catalog entry, so that figures can be compared. Colours and labels
-of methods come from `gdiv.base.methods`.
+of methods come from `gdiv.figures.method_names`.
 """
 
 import lazy_loader

@@ -9,8 +9,8 @@ import numpy as np
 import numpy.typing as npt
 import xarray as xr
 
-from gdiv.base.methods import method_label
 from gdiv.figures.interactive_page import fit_to_window, opacity_slider, place_side_by_side
+from gdiv.figures.method_names import method_label
 from gdiv.figures.panels import (
     BACKGROUND_OPACITY,
     STRETCH,

@@ -10,7 +10,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from gdiv.base.escaping import escape_figure
-from gdiv.base.methods import method_colour, method_label
+from gdiv.figures.method_names import method_colour, method_label
 from gdiv.figures.panels import FIGURE_WIDTH, INK, MARKERS, styled
 
 COLUMN_WIDTH = 0.6  # of the distance between two stakes, for the points of all methods

@@ -14,8 +14,8 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 from matplotlib.ticker import AutoLocator
 
-from gdiv.base.methods import method_label
 from gdiv.figures.change import largest_value
+from gdiv.figures.method_names import method_label
 from gdiv.figures.panels import (
     INK,
     METRES_PER_KM,

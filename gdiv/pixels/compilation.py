@@ -10,7 +10,6 @@ import numpy.typing as npt
 from numba import njit
 
 from gdiv.base.files import hash_parts
-from gdiv.base.imported_files import follow_imports
 
 Kernel = TypeVar("Kernel", bound=Callable[..., Any])
 #: float32 array that a kernel reads or writes.
@@ -62,11 +61,11 @@ def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:
 
 
 def hash_sources(function: Callable[..., Any]) -> str:
-    """Hash the file of a function with all that it imports from its package; empty without one."""
+    """Hash the folder of a function and this one, where all kernels lie; empty without a file."""
     file = Path(inspect.getfile(function)).absolute()
     if not file.is_file():
         return ""
-    files = follow_imports(file, file.parents[function.__module__.count(".")])
+    files = sorted({*file.parent.glob("*.py"), *Path(__file__).parent.glob("*.py")})
     return hash_parts(*(each.read_bytes() for each in files))
 
 

@@ -10,16 +10,13 @@ from itertools import chain, islice
 from pathlib import Path
 from typing import Any, NamedTuple
 
-import charset_normalizer
 import pandas as pd
 import shapely
 
 from gdiv.base.errors import FixableError
+from gdiv.base.files import decode_text
 from gdiv.scenes.dates import plain_text
 
-#: Encodings, of which the first valid one is taken. Judged by a sample (``chunk_size``), a short
-#: table of numbers with a degree sign or a minus is often misread.
-ENCODINGS = ["utf_8", "utf_16", "cp1252", "latin_1"]
 #: Separators of columns, in order of preference.
 SEPARATORS = ",;\t| "
 #: Number of rows with content among which the headings are searched.
@@ -106,8 +103,7 @@ def _split_file(path: Path) -> tuple[dict[str, Iterator[Row]], bool]:
             sheet.reset_dimensions()  # some programs write wrong ones
         return {sheet.title: _with_content(sheet.values) for sheet in visible}, False
 
-    decoded = charset_normalizer.from_bytes(content, steps=1, chunk_size=0, cp_isolation=ENCODINGS)
-    text = str(decoded.best()).replace("\0", "")
+    text = decode_text(content).replace("\0", "")
     text = re.sub(r"(?i)\A(\s*)sep=[^\r\n]*", r"\1", text)  # a line for Excel
     return {each: _with_content(_split_text(text, each)) for each in SEPARATORS}, True
 

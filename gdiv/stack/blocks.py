@@ -6,8 +6,7 @@ from functools import partial
 from pathlib import Path
 
 from gdiv.base.errors import InputError
-from gdiv.base.parallel import single_blas_thread, stream_tasks
-from gdiv.base.startup import return_freed_memory
+from gdiv.base.parallel import return_freed_memory, single_blas_thread, stream_tasks
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.windows import Window, meet
 from gdiv.stack.checkpoints import list_blocks, name_block, read_block, write_block

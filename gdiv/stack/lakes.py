@@ -19,6 +19,13 @@ from gdiv.stack.scenes import Integers
 NEVER = np.iinfo(np.int16).max
 #: Brightness of water, relative to the lower quartile or the median of the ice in the same scene.
 DARK = np.array([0.4, 0.2])
+#: The same, counted from the darkest ground, since raw numbers may have any offset. It is less,
+#: because debris may be the darkest ground; the full ratios made a lake of Ischmeer's snout.
+DARK_ABOVE_BLACK = DARK / 2
+#: Quantile of a scene that stands for that ground.
+DARKEST = 0.001
+#: Largest offset, relative to the median of the ice. That of Landsat is 0.6 on dirty ice.
+MAX_OFFSET = 0.7
 
 
 @dataclass(frozen=True)
@@ -69,12 +76,20 @@ def _find_water(image: Image, ice: Mask) -> Mask:
     if not valid.any():
         return valid
     sample = np.s_[:: valid.sum() // 5000 + 1]
-    dark = valid & (image < (DARK * np.quantile(image[valid][sample], [0.25, 0.5])).max())
+    usual = np.quantile(image[valid][sample], [0.25, 0.5])
+    black = min(_find_darkest(image), MAX_OFFSET * usual[1])
+    limit = max((DARK * usual).max(), black + (DARK_ABOVE_BLACK * (usual - black)).max())
+    dark = valid & (image < limit)
     core = dark & ~_grown(ice & ~dark, WATER.side // 2)
     if not core.any():
         return core
     detail, typical = _detail(image, ice)
     return _grown(core & (detail < WATER.blank * typical), WATER.side // 2) & dark
+
+
+def _find_darkest(image: Image) -> float:
+    known = image[np.isfinite(image)]
+    return float(np.quantile(known[:: known.size // 50_000 + 1], DARKEST))
 
 
 def _detail(image: Image, ice: Mask) -> tuple[Image, float]:

@@ -4,8 +4,7 @@ The rates are fitted to ``bench/large/large_study.py``.
 """
 
 from gdiv.base.errors import StudyError
-from gdiv.base.memory import memory_limit
-from gdiv.base.parallel import count_cores
+from gdiv.base.parallel import count_cores, memory_limit
 from gdiv.catalog import Profile
 from gdiv.raft.layers import PRESETS
 from gdiv.study import costs

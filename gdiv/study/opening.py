@@ -2,7 +2,6 @@
 
 from pathlib import Path
 
-from gdiv.base.contents import hash_with_parts
 from gdiv.base.files import read_record, redacted
 from gdiv.base.home import expanding_home
 from gdiv.catalog import CatalogError, Glacier, Profile, Source, load_catalog
@@ -10,6 +9,7 @@ from gdiv.scenes.item_files import adapt_to_items
 from gdiv.scenes.spelling import are_spelt_alike
 from gdiv.study.settings import with_pairing
 from gdiv.study.stored.cluster import connect
+from gdiv.study.stored.contents import hash_with_parts
 from gdiv.study.stored.run_record import DESCRIPTION, ITEMS, with_stored_crs
 from gdiv.study.stored.workspace import default_workspace, prepare, split_source
 from gdiv.study.study import Study

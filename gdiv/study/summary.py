@@ -9,7 +9,7 @@ import pandas as pd
 
 from gdiv.base.errors import counted
 from gdiv.base.files import ZARR_ROOT
-from gdiv.base.methods import method_label
+from gdiv.figures.method_names import method_label
 from gdiv.study.claims import Claims, read_claims
 from gdiv.study.published import CHAIN, JOINT
 from gdiv.study.stored.results import result_path

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 
-from gdiv.base.methods import method_label
+from gdiv.figures.method_names import method_label
 
 if TYPE_CHECKING:  # it loads matplotlib
     from pandas.io.formats.style import Styler

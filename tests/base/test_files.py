@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from gdiv.base import files
-from gdiv.base.files import file_sizes, read_text, replacing, retry, short_message, write_json
+from gdiv.base.files import file_sizes, read_text, replacing, short_message, write_json
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.outlines import read_outline
 from gdiv.validation.stakes import read_stakes
@@ -62,32 +62,6 @@ def test_json_is_written_as_readable_text(tmp_path):
     text = (tmp_path / "a.json").read_text(encoding="utf-8")
     assert json.loads(text) == {"name": "Trélaporte"}
     assert "Trélaporte" in text
-
-
-def test_retry_repeats_failed_reads_and_raises_the_last_failure(short_waits):
-    failures = [OSError("first"), RuntimeError("second")]
-
-    def read():
-        if failures:
-            raise failures.pop(0)
-        return "content"
-
-    assert retry(read) == "content"
-    failures += [OSError(f"attempt {number}") for number in range(1, 9)]
-    with pytest.raises(OSError, match="attempt 3"):
-        retry(read)
-
-
-def test_retry_does_not_repeat_other_errors():
-    calls = []
-
-    def read():
-        calls.append(1)
-        raise ValueError("no number")
-
-    with pytest.raises(ValueError, match="no number"):
-        retry(read)
-    assert len(calls) == 1
 
 
 def test_short_messages_are_one_line_without_links():

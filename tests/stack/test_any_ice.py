@@ -113,8 +113,9 @@ def test_a_neighbouring_glacier_is_not_used_as_stable_ground():
     assert float(velocity.vx[32:44, 30:-30].mean()) == pytest.approx(40, abs=3)
 
 
+@pytest.mark.parametrize("offset", [0, 1], ids=["reflectance", "raw numbers"])
 @pytest.mark.parametrize("is_lake", [True, False], ids=["lake", "shadow"])
-def test_ice_that_turns_into_a_lake_gets_no_velocity_but_ice_in_shadow_does(is_lake):
+def test_ice_that_turns_into_a_lake_gets_no_velocity_but_ice_in_shadow_does(is_lake, offset):
     cube = make_cube(masked=False)
     images = cube.reflectance.values
     noise = np.random.default_rng(0).normal(0.05, 0.002, images.shape)
@@ -122,6 +123,7 @@ def test_ice_that_turns_into_a_lake_gets_no_velocity_but_ice_in_shadow_does(is_l
         if is_lake or (date.month > 7 and date.year == 2022):
             dark = np.s_[scene, 12:84, 100 - 10 * (date.year - 2020) :]
             images[dark] = noise[dark]
+    images += offset * np.nanmedian(images)
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
         velocity = gdiv.velocity_from_stack(cube)

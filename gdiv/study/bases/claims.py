@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 import pandas as pd
 
-from gdiv.base.methods import method_label
+from gdiv.figures.method_names import method_label
 from gdiv.study.bases.inputs import StudyInputs
 from gdiv.study.claims import Claim, change_claims, find_claim, read_claims, row_claims
 from gdiv.study.published import PLACEHOLDER, fill_in_claims

@@ -19,8 +19,7 @@ from tqdm import tqdm
 from gdiv.base.errors import FixableError
 from gdiv.base.files import redacted, rename, write_json
 from gdiv.base.installation import PACKAGE, checkout
-from gdiv.base.memory import memory_limit
-from gdiv.base.parallel import CLUSTER_FAILURES
+from gdiv.base.parallel import CLUSTER_FAILURES, memory_limit
 from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.parameters import merge_parameters
 from gdiv.study.stored.cluster import environment
@@ -36,7 +35,6 @@ AT_EXIT = "--IPKernelApp.exec_lines=__import__('atexit').register"
 #: and those at its end would take a second.
 ARGUMENTS = (
     "--log-level=CRITICAL",
-    "--IPKernelApp.exec_lines=__import__('gdiv').base.startup.prepare_process()",
     "--IPKernelApp.exec_lines=__import__('gc').set_threshold(20_000)",
     f"{AT_EXIT}(__import__('gc').freeze)",
     # ipykernel closes its output before it ends the control thread, which then hangs if it is
@@ -186,6 +184,8 @@ def kernel_settings() -> Iterator[None]:
             MPLBACKEND=None,
             PYTHONSTARTUP=None,
             THP_MEM_ALLOC_ENABLE=huge_pages,
+            # Idle threads of PyTorch would spin, and slow the notebooks that run beside this one.
+            GOMP_SPINCOUNT=os.environ.get("GOMP_SPINCOUNT", "1000"),
             # The kernel starts in another folder, but must import the same gdiv.
             PYTHONPATH=os.pathsep.join(map(os.path.abspath, sys.path)),
         ),

@@ -13,7 +13,6 @@ from typing import Any
 
 from tqdm import tqdm
 
-from gdiv.base.contents import hash_with_parts, list_folder
 from gdiv.base.files import hash_file, hash_parts
 from gdiv.base.installation import shipped_path
 from gdiv.scenes.item_files import make_links_absolute, read_collection
@@ -22,6 +21,7 @@ from gdiv.scenes.stac_items import dictionary
 from gdiv.study.bases.inputs import COMPANIONS
 from gdiv.study.claims import read_claims
 from gdiv.study.settings import NAMES
+from gdiv.study.stored.contents import hash_with_parts, list_folder
 from gdiv.study.stored.lineage import read_stamp, without_local_link
 from gdiv.study.stored.results import locate, measure_size
 from gdiv.study.stored.run_record import State

@@ -12,7 +12,6 @@ import geopandas as gpd
 import pandas as pd
 import shapely
 
-from gdiv.base.contents import hash_once
 from gdiv.base.errors import StudyError
 from gdiv.base.files import locked, read_record, remove
 from gdiv.catalog import CatalogError, load_catalog
@@ -21,6 +20,7 @@ from gdiv.scenes.grid import box_polygon
 from gdiv.scenes.outlines import read_inventory
 from gdiv.scenes.rgi import InventoryError, UnreadInventoryError
 from gdiv.study.opening import hash_outline, is_same_glacier
+from gdiv.study.stored.contents import hash_once
 from gdiv.study.stored.download import (
     ASIDE,
     SCENES,

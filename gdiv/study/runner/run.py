@@ -13,8 +13,7 @@ from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import locked, read_record
 from gdiv.base.home import expanding_home
 from gdiv.base.installation import shipped_path
-from gdiv.base.parallel import count_cores
-from gdiv.base.startup import return_freed_memory
+from gdiv.base.parallel import count_cores, return_freed_memory
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.study.costs import estimate_size
 from gdiv.study.footprint import estimate_trainings, require_memory

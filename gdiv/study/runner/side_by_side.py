@@ -17,8 +17,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from gdiv.base.files import read_record
-from gdiv.base.memory import memory_limit
-from gdiv.base.parallel import count_cores
+from gdiv.base.parallel import count_cores, memory_limit
 from gdiv.study.claims import OWN_CLAIMS, change_claims
 from gdiv.study.footprint import estimate_trainings
 from gdiv.study.runner.execution import Outcome, execute, kernel_settings, relay_progress

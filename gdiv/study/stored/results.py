@@ -21,7 +21,6 @@ import pandas as pd
 import rasterio
 import xarray as xr
 
-from gdiv.base.contents import forget_hashes, hash_once
 from gdiv.base.errors import StudyError
 from gdiv.base.files import (
     ZARR_ROOT,
@@ -32,6 +31,7 @@ from gdiv.base.files import (
     locked,
     short_message,
 )
+from gdiv.study.stored.contents import forget_hashes, hash_once
 from gdiv.study.stored.run_record import (
     STORAGE,
     State,

@@ -49,11 +49,11 @@ from gdiv.base.parallel import (
     count_threads,
     load_in_task,
     make_tasks,
+    return_freed_memory,
     run_tasks,
     showing_progress,
     single_blas_thread,
 )
-from gdiv.base.startup import return_freed_memory
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.rasters import DamageError
 from gdiv.scenes.stac_items import dictionary

@@ -9,11 +9,11 @@ from dataclasses import replace
 from typing import Any
 
 import dask.config
+import psutil
 
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
-from gdiv.base.memory import free_memory
-from gdiv.base.parallel import count_cores
+from gdiv.base.parallel import count_cores, memory_limit
 from gdiv.catalog import load_catalog
 from gdiv.study.bases.storage import INTACT
 from gdiv.study.claims import OWN_CLAIMS
@@ -85,7 +85,10 @@ def begin_notebook(number: str, variables: dict[str, Any]) -> Study:
 
 
 def _check_memory() -> None:
-    if (free := free_memory()) < NEEDED_MEMORY:
+    # The libraries that processes share count only once.
+    sizes = (each.info["memory_info"] for each in psutil.process_iter(["memory_info"]))
+    used = sum(size.rss - getattr(size, "shared", 0) for size in sizes if size)
+    if (free := memory_limit() - used) < NEEDED_MEMORY:
         warnings.warn(
             f"only {max(free, 0) / 1e9:.1f} GB of memory are free, so this kernel may be killed; "
             "shut down the kernels of other notebooks first (menu Kernel)",

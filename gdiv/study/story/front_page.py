@@ -5,7 +5,7 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.methods import method_label
+from gdiv.figures.method_names import method_label
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
 from gdiv.figures.report.map_data import collect_map

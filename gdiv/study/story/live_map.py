@@ -8,8 +8,8 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import require_installed
-from gdiv.base.methods import method_label
 from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
+from gdiv.figures.method_names import method_label
 from gdiv.figures.panels import MOVING_FRACTION, SPEED, VERMILION
 from gdiv.stack.product import annual_velocity
 from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS

@@ -11,8 +11,8 @@ import xarray as xr
 
 from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_figure
-from gdiv.base.methods import method_label
 from gdiv.catalog import Source
+from gdiv.figures.method_names import method_label
 from gdiv.figures.rows import plot_scene_row, plot_speed_row
 from gdiv.scenes.clearest import load_bands
 from gdiv.scenes.rasters import DamageError

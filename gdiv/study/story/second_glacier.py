@@ -7,7 +7,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import StudyError
-from gdiv.base.methods import method_label
+from gdiv.figures.method_names import method_label
 from gdiv.figures.rows import plot_speed_row
 from gdiv.raft.joint_labels import Labels, label_frames
 from gdiv.scenes.folder_stack import open_stack

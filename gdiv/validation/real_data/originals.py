@@ -2,20 +2,16 @@
 
 import csv
 import os
-import sys
-import time
-from collections.abc import Callable
-from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 import requests
+from requests.adapters import HTTPAdapter
 from tqdm import tqdm
 from urllib3 import Retry
-from urllib3.exceptions import InvalidHeader
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import cache_folder, read_text, redacted, retry
+from gdiv.base.files import cache_folder, read_text, redacted
 from gdiv.scenes.fetch import ADVICE, CacheError
 
 REGISTRY = Path(__file__).with_name("originals.csv")
@@ -26,16 +22,17 @@ HOST_VARIABLE = "GDIV_DATA_URL"
 CHECKSUMS_VARIABLE = "GDIV_DATA_CHECKSUMS"
 #: Seconds without a byte after which a download fails. A slow one has no limit.
 TIMEOUT = 30
-#: Bytes that are written at once; the default of pooch flushes after each kilobyte.
+#: Bytes that are written at once.
 CHUNK = 2**16
-#: Responses of a busy host. GitHub answers 429 after a few anonymous downloads.
-BUSY = (429, 500, 502, 503, 504)
-#: Failures of a connection, which are also tried again.
-BROKEN = (requests.ConnectionError, requests.Timeout, requests.exceptions.ChunkedEncodingError)
-#: Seconds between the attempts unless the host states them. GitHub asks for a minute at least.
-PAUSES = (2, 10, 60, 120)
-#: Longest pause that a host may ask for, seconds; after a longer one the user repeats the command.
-MAX_PAUSE = 600
+#: Further attempts, after up to two minutes in all or as the host asks. GitHub answers 429 after a
+#: few anonymous downloads, and asks for a minute at least. A refused connection is tried twice.
+RETRY = Retry(
+    total=5,
+    connect=1,
+    backoff_factor=4,
+    status_forcelist=(429, 500, 502, 503, 504),
+    raise_on_status=False,
+)
 
 
 class DataError(FixableError, OSError):
@@ -86,14 +83,11 @@ def _fetch(original: Original) -> Path:
 
     checksum = _mirrored_checksums().get(original.name, original.sha256)
     folder = cache_folder("originals") / checksum[:16]  # two originals can have one name
-    downloader = partial(
-        _download_patiently, pooch.HTTPDownloader(timeout=TIMEOUT, chunk_size=CHUNK)
-    )
     address = redacted(original.url)
     logger = pooch.get_logger()
     was_disabled, logger.disabled = logger.disabled, True  # it would print a line for each file
     try:
-        return Path(pooch.retrieve(original.url, checksum, original.name, folder, None, downloader))
+        return Path(pooch.retrieve(original.url, checksum, original.name, folder, None, _download))
     except requests.RequestException as error:
         raise DataError(
             f"{address} could not be downloaded ({_describe_failure(error)}); check the network, "
@@ -110,29 +104,17 @@ def _fetch(original: Original) -> Path:
         logger.disabled = was_disabled
 
 
-def _download_patiently(downloader: Callable[..., object], *arguments: object) -> None:
-    """Repeat a download while the host is busy."""
-    for usual in PAUSES:
-        try:
-            retry(partial(downloader, *arguments), BROKEN)
-            return
-        except requests.HTTPError as error:
-            if error.response is None or error.response.status_code not in BUSY:
-                raise
-            pause = _read_pause(error.response, usual)
-            if pause > MAX_PAUSE:
-                raise
-            tqdm.write(f"the host is busy; trying again in {pause:.0f} s", sys.stderr)
-            time.sleep(pause)
-    downloader(*arguments)
-
-
-def _read_pause(response: requests.Response, usual: float) -> float:
-    """Seconds that a response asks for, as a number or a date."""
-    try:
-        return Retry().parse_retry_after(response.headers.get("Retry-After", ""))
-    except InvalidHeader:
-        return usual
+def _download(url: str, file: str, _: object) -> None:
+    """Write a response to a file, for pooch."""
+    with requests.Session() as session:
+        for scheme in ("http://", "https://"):
+            session.mount(scheme, HTTPAdapter(max_retries=RETRY))
+        with (
+            session.get(url, stream=True, timeout=TIMEOUT) as response,
+            Path(file).open("wb") as copy,
+        ):
+            response.raise_for_status()
+            copy.writelines(response.iter_content(CHUNK))
 
 
 def _describe_failure(error: requests.RequestException) -> str:

@@ -10,7 +10,7 @@ import shapely
 import xarray as xr
 from rasterio import features
 
-from gdiv.base.startup import return_freed_memory
+from gdiv.base.parallel import return_freed_memory
 from gdiv.pixels.arrays import Image
 from gdiv.velocity.derived.field import Field, ProductError
 from gdiv.velocity.derived.main_branch import SIGNIFICANT, find_centreline

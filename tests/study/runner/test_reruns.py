@@ -164,7 +164,7 @@ def test_another_glacier_in_an_executed_notebook_gets_its_own_run(tmp_path, monk
 
 
 def test_a_notebook_warns_if_other_kernels_hold_the_memory(tiny, monkeypatch):
-    monkeypatch.setattr("gdiv.study.story.beginning.free_memory", lambda: 0.3e9)
+    monkeypatch.setattr("gdiv.study.story.beginning.memory_limit", lambda: 0.3e9)
     with pytest.warns(UserWarning, match="shut down the kernels"):
         tiny.begin("04")
 

@@ -14,7 +14,7 @@ import xarray as xr
 from places import ROOT
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import _holder, locked
+from gdiv.base.files import locked
 from gdiv.command import main
 from gdiv.study.stored.workspace import (
     JOURNAL,
@@ -47,14 +47,10 @@ def holding_process(tmp_path):
 
 
 @pytest.mark.slow
-def test_a_second_run_names_the_process_that_holds_the_workspace(holding_process, tmp_path, capsys):
+def test_a_second_run_is_refused_in_one_line(holding_process, tmp_path, capsys):
     assert main(["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path)]) == 1
     message = capsys.readouterr().err
-    assert (
-        f"process {holding_process.pid} on " in message
-        and "since 20" in message
-        and message.count("\n") == 1
-    )
+    assert "in use by another run" in message and message.count("\n") == 1
 
 
 def test_a_killed_run_leaves_no_lock(holding_process, tmp_path):
@@ -100,10 +96,14 @@ def test_a_read_only_folder_raises_a_one_sentence_error(unprivileged_user, tmp_p
     assert "(Permission denied); choose a writable folder: --workspace DIR" in done.stderr
 
 
-@pytest.mark.parametrize("text", ["", "{", "[]", '{"process": 1}'])
-def test_a_damaged_lock_file_is_ignored(text, tmp_path):
-    (tmp_path / "run.lock").write_text(text, encoding="utf-8")
-    assert _holder(tmp_path / "run.lock").startswith("; wait for it")
+def test_a_disk_without_locks_is_used_all_the_same(tmp_path, monkeypatch):
+    def refuse(*_):
+        raise OSError(errno.ENOLCK, "No locks available")
+
+    monkeypatch.setattr(pytest.importorskip("fcntl"), "flock", refuse)
+    with locked(tmp_path, keep_file=False):
+        (tmp_path / "result").touch()
+    assert [path.name for path in tmp_path.iterdir()] == ["result"]
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from gdiv.base import contents
+from gdiv.study.stored import contents
 
 STATISTICS = '<PAMDataset><Metadata><MDI key="STATISTICS_MEAN">3</MDI></Metadata></PAMDataset>'
 

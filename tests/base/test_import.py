@@ -1,0 +1,55 @@
+"""Importing gdiv changes the process only where rasterio would fail."""
+
+import os
+import subprocess
+import sys
+
+import pytest
+
+PROJECTIONS = """
+import subprocess, sys
+{first}
+import gdiv
+
+from concurrent.futures import ThreadPoolExecutor
+import rasterio
+
+def read_projection():
+    with rasterio.Env():  # which sets the path of the database again
+        return rasterio.crs.CRS.from_epsg(32632).to_epsg()
+
+assert rasterio.crs.CRS.from_epsg(32633)
+assert read_projection() == ThreadPoolExecutor(1).submit(read_projection).result() == 32632
+subprocess.run([sys.executable, "-c", "import os; print(os.environ['{name}'])"], check=True)
+"""
+
+UNTOUCHED = """
+import gc, os, sys
+before, touched = dict(os.environ), []
+sys.addaudithook(lambda event, of: event == "ctypes.dlsym" and touched.append(of[1]))
+gc.freeze = gc.set_threshold = None
+import gdiv, gdiv.command
+assert gc.isenabled() and dict(os.environ) == before
+assert not {"mallopt", "omp_get_max_threads"} & set(touched)
+"""
+
+
+def run(code, **variables):
+    inherited = {name: value for name, value in os.environ.items() if "PROJ_" not in name}
+    command = [sys.executable, "-c", code]
+    return subprocess.run(command, env=inherited | variables, capture_output=True, text=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "first"), [("PROJ_DATA", ""), ("PROJ_LIB", "import rasterio")])
+def test_projections_are_found_whatever_another_program_has_set(name, first, tmp_path):
+    (tmp_path / "proj.db").touch()
+    done = run(PROJECTIONS.format(name=name, first=first), **{name: str(tmp_path)})
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.strip() == str(tmp_path), "other programs keep their setting"
+
+
+@pytest.mark.slow
+def test_the_import_touches_neither_the_allocator_nor_threads_nor_the_environment():
+    done = run(UNTOUCHED)
+    assert done.returncode == 0, done.stderr
