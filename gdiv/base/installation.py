@@ -4,6 +4,7 @@ import hashlib
 import os
 from contextlib import suppress
 from functools import cache
+from importlib import import_module
 from importlib.metadata import PackageNotFoundError, version
 from importlib.util import find_spec
 from pathlib import Path
@@ -48,6 +49,8 @@ def use_own_projections() -> None:
     if rasterio and rasterio.origin and Path(rasterio.origin).with_name("proj_data").is_dir():
         for name in names:
             os.putenv(name, os.environ.pop(name))
+        with import_module("rasterio").Env():  # if it was imported first, this resets its search
+            pass
 
 
 @cache

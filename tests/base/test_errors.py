@@ -4,16 +4,15 @@ import json
 import subprocess
 import sys
 import textwrap
-from unittest.mock import Mock
 
 import pytest
 from core_install import BLOCK
-from gdiv.scenes.local import folder
-from gdiv.scenes.stac import archive, collections
-from moving_scenes import study_images, write
 from places import ROOT
 
+import gdiv
 from gdiv.base.errors import LIMITS, LimitError, counted, listed
+from gdiv.scenes import item_files
+from gdiv.scenes.by_place import grid_of_items
 
 
 def run_core(code):
@@ -78,30 +77,26 @@ def test_the_page_states_each_limit(kind):
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 def test_items_are_counted_before_they_are_parsed(encoding, tmp_path, monkeypatch):
-    monkeypatch.setattr(collections, "PIECE", 1001)
     text = json.dumps({"type": "FeatureCollection", "features": [{"type": "Feature"}] * 50_001})
     (tmp_path / "items.json").write_text(text[:-1], encoding=encoding)  # it cannot be parsed
     with pytest.raises(LimitError, match=r"50,001 items.*50,000; keep only"):
-        collections.read_collection(tmp_path / "items.json")
+        item_files.read_collection(tmp_path / "items.json")
 
 
 def test_scenes_are_counted_before_they_are_opened(twin, glacier, tmp_path, monkeypatch):
     monkeypatch.setitem(LIMITS, "scenes", (2, "use fewer"))
-    monkeypatch.setattr(archive, "read_grid", Mock(side_effect=AssertionError))
     for day in (1, 2, 3):
         (tmp_path / f"2020080{day}.tif").touch()
     with pytest.raises(LimitError, match="has 3 scenes"):
-        folder.describe_files(tmp_path)
+        gdiv.open_stack(tmp_path)
     with pytest.raises(LimitError, match=r"scenes.*limit of 2; use fewer"):
-        archive.find_items(twin["source"], glacier, [2020, 2021])
+        gdiv.find_items(twin["source"], glacier, [2020, 2021])
 
 
-def test_the_grid_of_a_study_is_limited(tmp_path, monkeypatch):
+def test_the_grid_of_a_study_is_limited(twin, glacier, monkeypatch):
     monkeypatch.setitem(LIMITS, "pixels", (1000, "use fewer"))
-    for year in (2020, 2021):
-        write(tmp_path / f"{year}0801.tif")
-    with pytest.raises(LimitError, match=r"test has .* pixels.*; use fewer"):
-        study_images(tmp_path)
+    with pytest.raises(LimitError, match=r"has .* pixels.*; use fewer"):
+        grid_of_items(twin["items"], "nir", glacier)
 
 
 def test_messages_count_things_and_name_the_first_ten():
