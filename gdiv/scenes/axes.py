@@ -37,12 +37,17 @@ CF_KEYS = ("axis", "standard_name", "units")
 #: Maximum distance of a coordinate from an even grid, pixels.
 MAX_UNEVENNESS = 0.1
 
-#: Metres in each unit of length, by its spellings in lower case, singular and with underscores.
-METRES = {
-    **dict.fromkeys(("m", "meter", "metre"), 1.0),
-    **dict.fromkeys(("km", "kilometer", "kilometre"), 1000.0),
-    **dict.fromkeys(("ft", "foot", "feet", "international_foot", "international_feet"), 0.3048),
-    **dict.fromkeys(("us_survey_foot", "us_survey_feet", "us_ft", "ftus"), 1200 / 3937),
+#: Pattern of the words that stand for no unit.
+UNSTATED = "unknown|none|unspecified|undefined|"
+#: Metres, by the pattern of the first word of a unit.
+LENGTHS = {
+    "m|met(er|re)s?|m?[ah]m?sl|mosl": 1.0,
+    "km|kilomet(er|re)s?": 1e3,
+    "dm|decimet(er|re)s?": 0.1,
+    "cm|centimet(er|re)s?": 0.01,
+    "mm|millimet(er|re)s?": 1e-3,
+    "ft|foot|feet|international": 0.3048,
+    "us|ftus": 1200 / 3937,  # the US survey foot
 }
 #: Attributes that make a variable a grid mapping, and attributes that name a CRS.
 MAPPING_KEYS = ("crs_wkt", "spatial_ref", "grid_mapping_name")
@@ -70,10 +75,10 @@ class Placed(NamedTuple):
 
 
 @without_cf_notes()
-def place(data: xr.Dataset, name: str) -> Placed:
+def place(data: xr.Dataset, name: str, default_crs: CRS | None = None) -> Placed:
     """Locate the pixels of a dataset, which is called `name` in an InputError."""
     data = with_yx(data, name)
-    crs = _find_crs(data, name)
+    crs = _find_crs(data, name) or default_crs
     if not _has_axes(data):
         return Placed(data, _grid_without_axes(data, crs, name))
     for axis in ("y", "x"):
@@ -203,14 +208,17 @@ def _even_axis(axis: xr.DataArray, crs: CRS | None, name: str) -> npt.NDArray[np
     return values * _unit_factor(str(axis.attrs.get("units", "")), values, crs, name)
 
 
-def _length_in_metres(unit: str) -> float | None:
-    """Convert one unit of length, such as "km", to metres; None for any other text."""
-    return METRES.get(unit.strip().lower().replace(" ", "_").replace("-", "_").rstrip("s"))
+def metres_per(unit: str, unstated: float = 1.0) -> float:
+    """Convert a unit of length, such as "km", to metres; `unstated` is for a missing one."""
+    word = next(iter(re.findall("[a-z]+", unit.lower())), "")
+    for pattern, metres in (LENGTHS | {UNSTATED: unstated}).items():
+        if re.fullmatch(pattern, word):
+            return metres
+    raise InputError(f"the unit {unit!r} is unknown; set it to one such as m")
 
 
 def _unit_factor(unit: str, values: npt.NDArray[np.float64], crs: CRS | None, name: str) -> float:
     """Factor from the unit of a coordinate to that of its CRS, or to metres without one."""
-    metres = _length_in_metres(unit)
     largest = np.abs(values).max()
     if crs is not None and crs.geographic:
         if largest > 360:
@@ -220,16 +228,18 @@ def _unit_factor(unit: str, values: npt.NDArray[np.float64], crs: CRS | None, na
             )
         return 1.0
     own = 1.0 if crs is None else float(crs.proj.axis_info[0].unit_conversion_factor)
-    # rioxarray writes the unit of a CRS in feet as "0.3048 metre".
-    if metres is None and unit not in ("", "1", "unknown") and not unit.endswith(" metre"):
+    try:
+        # rioxarray writes the unit of a CRS in feet as "0.3048 metre".
+        metres = own if unit.endswith(" metre") else metres_per(unit, unstated=own)
+    except InputError:
         raise InputError(
             f"the coordinates of {name} are in {unit}, which does not fit its CRS; assign the "
             f"right CRS with rio.write_crs, or correct the attribute units of x and y"
-        )
-    if metres == METRES["km"] and largest > MAX_KILOMETRES:  # converted, with the old attribute
+        ) from None
+    if metres == 1000 and largest > MAX_KILOMETRES:  # converted, with the old attribute
         return 1 / own
     # "ft" is written for both kinds of feet, which differ by two parts in a million.
-    return 1.0 if metres is None or math.isclose(metres, own, rel_tol=1e-5) else metres / own
+    return 1.0 if math.isclose(metres, own, rel_tol=1e-5) else metres / own
 
 
 def _corner_shift(data: xr.Dataset, name: str) -> tuple[float, float]:

@@ -9,7 +9,7 @@ from datetime import date, datetime, time, timedelta
 import numpy as np
 import pandas as pd
 
-from gdiv.base.errors import FixableError
+from gdiv.base.errors import InputError
 
 #: Months in English, German, French, Italian and Spanish, without accents.
 MONTHS = (
@@ -101,10 +101,6 @@ class DateError(ValueError):
     """A value is not one day; the message continues a sentence about it: "is not a date"."""
 
 
-class AmbiguousNameError(FixableError, ValueError):
-    """A name may stand for several days; the message states them and the fix."""
-
-
 def parse_date(value: object, day_first: bool | None = None) -> pd.Timestamp:
     """Read one day, with any time, as UTC without a zone; `day_first` is from `day_comes_first`.
 
@@ -130,7 +126,7 @@ def day_comes_first(values: Iterable[object]) -> bool | None:
 def date_in_name(text: str) -> pd.Timestamp | None:
     """Find the time of acquisition in the name of a file, folder or band; None if it has no date.
 
-    A span of days, or a day that can be read in two ways, raises an AmbiguousNameError.
+    A span of days, or a day that can be read in two ways, raises an InputError.
     """
     name = plain_text(text)
     for pattern in NAMES:
@@ -138,7 +134,7 @@ def date_in_name(text: str) -> pd.Timestamp | None:
             try:
                 return _acquisition(name, *matches)
             except DateError as error:
-                raise AmbiguousNameError(
+                raise InputError(
                     f"the date of {text} {error}; rename it, for example to scene_20200731.tif, "
                     f"or write a scenes.csv with the columns file and date"
                 ) from None

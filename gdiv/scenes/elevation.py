@@ -7,15 +7,16 @@ from typing import Any
 import numpy as np
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import FixableError
+from gdiv.base.errors import InputError
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.access import sign_link
 from gdiv.scenes.archive import open_service
+from gdiv.scenes.axes import metres_per
 from gdiv.scenes.downloads import is_url, refuse_password
 from gdiv.scenes.grid import EAGER_PIXELS, LAYER_CHUNK, lazy_if_large
-from gdiv.scenes.regridding import Map, interpolate, metres_per, read_part
+from gdiv.scenes.regridding import Map, interpolate, read_part
 
 #: Optional file beside the scenes with the elevation of the ground, m.
 TERRAIN_FILE = "dem.tif"
@@ -33,11 +34,7 @@ AFTER_FAILED_REQUEST = (
 )
 
 
-class ElevationError(FixableError, ValueError):
-    """An elevation model cannot be read; the message names it and the fix."""
-
-
-class NoElevationError(ElevationError):
+class NoElevationError(InputError):
     """An elevation model was read, but does not cover the place."""
 
 
@@ -56,7 +53,7 @@ def read_elevation(location: str | Path, glacier: Glacier | None, grid: GeoBox) 
             np.copyto(elevation, _read_file(file, grid), where=np.isnan(elevation))
     except Exception as error:  # the service, its client or any file may fail
         remedy = f"; {AFTER_FAILED_REQUEST}" if "://" in address else ""
-        raise ElevationError(f"{name} could not be read ({redacted(str(error))}){remedy}") from None
+        raise InputError(f"{name} could not be read ({redacted(str(error))}){remedy}") from None
     if np.isnan(elevation).all():
         place = glacier.label if glacier else "the outline"
         raise NoElevationError(f"{name} has no data over {place}; use a GeoTIFF of that area")

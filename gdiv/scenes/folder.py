@@ -14,7 +14,6 @@ from gdiv.base.errors import InputError, check_limit, counted
 from gdiv.base.files import short_message
 from gdiv.scenes.bands import GUESSED, ONLY, Choice, choose_layers, describe_lack, describe_layer
 from gdiv.scenes.companions import SCENE_LIST
-from gdiv.scenes.dates import AmbiguousNameError
 from gdiv.scenes.fetch import read_now
 from gdiv.scenes.item_files import read_collection
 from gdiv.scenes.listing import (
@@ -104,7 +103,7 @@ class Folder:
             except DamageError as fault:
                 self.fates[name] = f"left out: {fault}{DAMAGED}"
                 self.damage |= {name: str(fault)} if is_plain else {}
-            except (InputError, AmbiguousNameError) as fault:
+            except InputError as fault:
                 self.fates[name] = f"left out: {fault}"
                 faults += [str(fault)] if is_plain else []
             check_limit("scenes", len(rows), str(self.root))

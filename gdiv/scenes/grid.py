@@ -127,7 +127,9 @@ def grid_crs(grid: GeoBox) -> CRS:
 
 def crs_name(grid: GeoBox) -> str:
     """Return a short name of the CRS of a grid: its EPSG code, or the name in its definition."""
-    crs = grid_crs(grid)
+    crs = grid.crs
+    if crs is None:
+        return "no CRS"
     return f"EPSG:{crs.epsg}" if crs.epsg else str(crs.proj.name)
 
 

@@ -11,13 +11,14 @@ from typing import TypeAlias
 
 import geopandas as gpd
 
+from gdiv.base.errors import InputError
 from gdiv.base.files import redacted
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.scenes import rgi
 from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.namesakes import name_countries, select_named
-from gdiv.scenes.outlines import Shapes, VectorError, read_inventory
+from gdiv.scenes.outlines import Shapes, read_inventory
 from gdiv.scenes.rgi import NEAR, InventoryError, box_around, measure_area, parse_identifier
 
 #: A name, an identifier, a longitude and a latitude, or an outline.
@@ -132,7 +133,7 @@ def read_own_glacier(shapes: Shapes, services: Services, when: datetime) -> Foun
     """Read the user's outline nearest to a date; all ice of the inventory is its neighbour."""
     is_local = isinstance(shapes, str) and "://" not in shapes and not shapes.startswith("/vsi")
     if is_local and not os.path.exists(os.path.expanduser(shapes)):  # noqa: PTH110, PTH111
-        raise VectorError(
+        raise InputError(
             f"the outline {redacted(str(shapes))} does not exist; check its path. In the name of a "
             f"glacier, write a space after a dot or a slash"
         )

@@ -13,7 +13,7 @@ import pandas as pd
 
 from gdiv.base.errors import InputError
 from gdiv.scenes.companions import SCENE_LIST, find_companion
-from gdiv.scenes.dates import AmbiguousNameError, date_in_name, plain_text
+from gdiv.scenes.dates import date_in_name, plain_text
 from gdiv.scenes.elevation import TERRAIN_FILE
 from gdiv.scenes.rasters import DRIVERS, OWN_FILE, PICTURE, stored_file
 from gdiv.scenes.sensors import CLEANED, MASK_NAME, is_mask
@@ -155,7 +155,7 @@ def require_date(path: Path) -> pd.Timestamp | None:
 def read_date(path: Path) -> pd.Timestamp | None:
     """Read the date of a file or of its Sentinel-2 product; None unless it is certain."""
     products = [parent.name for parent in path.parents if parent.suffix.upper() == ".SAFE"]
-    with suppress(AmbiguousNameError):
+    with suppress(InputError):
         return require_date(Path(*products[:1], path.name))
     return None
 

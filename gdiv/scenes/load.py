@@ -33,7 +33,7 @@ from rasterio.enums import Resampling
 from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import crs_name, grid_crs
-from gdiv.scenes.placing import in_projection, map_pixels
+from gdiv.scenes.placing import ANY_PLANE, in_projection, map_pixels
 from gdiv.scenes.rasters import LOCAL_OPTIONS, gdal_name, is_remote
 from gdiv.scenes.sensors import CLASSES
 
@@ -45,9 +45,6 @@ CHUNK = 512
 
 #: Values with which programs fill pixels without data, beside zero.
 FILL_VALUES = (-9999, -99999, -32768, -(2**31), float(np.finfo(np.float32).min))
-
-#: Stands for a projection without an EPSG code, on both sides of a resampling.
-ANY_PLANE = 3857
 
 VRT = """<VRTDataset rasterXSize="{grid.width}" rasterYSize="{grid.height}">
 <SRS>{crs}</SRS><GeoTransform>{transform}</GeoTransform>

@@ -16,7 +16,7 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 from rasterio import features
 
-from gdiv.base.errors import FixableError
+from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.grid import grid_crs, pixel_centres
 from gdiv.scenes.outlines import Shapes, read_area, read_polygons
@@ -42,14 +42,10 @@ MAX_PLAIN = 5000
 STRIP = 2**24
 
 
-class MaskError(FixableError, ValueError):
-    """A mask cannot be made; the message states the problem and the fix."""
-
-
 def check_margin(margin: float | None) -> None:
-    """Raise a `MaskError` for a margin that no ground can have."""
+    """Raise an `InputError` for a margin that no ground can have."""
     if margin is not None and not margin >= 0:
-        raise MaskError(f"the margin must be at least 0 m, got {margin:g}")
+        raise InputError(f"the margin must be at least 0 m, got {margin:g}")
 
 
 def draw_masks(
@@ -73,7 +69,7 @@ def draw_masks(
         return make_masks(gpd.GeoDataFrame(geometry=[]), grid, margin, ground, others)[["stable"]]
     masks = make_masks(ice, grid, margin, ground, others)
     if not masks.glacier.any():
-        raise MaskError("the outline contains no pixel centre; check its size and CRS")
+        raise InputError("the outline contains no pixel centre; check its size and CRS")
     return masks
 
 

@@ -16,7 +16,7 @@ import pandas as pd
 import shapely
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import LIMITS, FixableError, LimitError, check_limit
+from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
 from gdiv.scenes.companions import VECTOR_SUFFIXES
@@ -36,10 +36,6 @@ TOLERANCE = 0.02
 POLYGONS = ("Polygon", "MultiPolygon", "GeometryCollection")
 #: Columns of the identifier in the Randolph Glacier Inventory, versions 5 to 7, in lower case.
 RGI_COLUMNS = ("rgiid", "rgi_id")
-
-
-class VectorError(FixableError, ValueError):
-    """A vector file cannot be used; the message names it and the fix."""
 
 
 def read_outline(path: str | Path | list[str], glacier: Glacier, grid: GeoBox) -> gpd.GeoDataFrame:
@@ -68,7 +64,7 @@ def read_outline(path: str | Path | list[str], glacier: Glacier, grid: GeoBox) -
     """
     own, _ = _read_ice(path, glacier, grid)
     if own.empty:
-        raise VectorError(
+        raise InputError(
             f"outline {redacted(str(path))} has nothing within the study's box "
             f"{list(glacier.bbox)}; check its CRS and position"
         )
@@ -92,7 +88,7 @@ def _read_ice(
     try:
         location = fetch_file(outline_addresses(path, load_catalog().services))
     except OSError as error:
-        raise VectorError(
+        raise InputError(
             f"outline {redacted(str(path))} could not be read ({error}); "
             f"put an outline.geojson beside the scenes' items.json"
         ) from error
@@ -135,7 +131,7 @@ def read_area(
     """Read polygons as `read_polygons` does; at least one must lie within the grid."""
     polygons = read_polygons(source, kind, grid, when=when)
     if not polygons.intersects(grid.extent.geom).any():
-        raise VectorError(
+        raise InputError(
             f"the {_name(source, kind)} has no polygon within the images; check its shapes, CRS "
             f"and position"
         )
@@ -200,7 +196,7 @@ def _check_vertices(count: int, name: str) -> None:
     try:
         check_limit("vertices", count, name)
     except LimitError as error:
-        raise VectorError(str(error)) from None
+        raise InputError(str(error)) from None
 
 
 def _name(source: object, kind: str) -> str:
@@ -213,13 +209,13 @@ def read_shapes(
     """Read the layers of some `kind` of content, and check that they have a CRS and the `types`."""
     name = _name(source, kind)
     if isinstance(source, shapely.Geometry):
-        raise VectorError(f"{name} is a shape without a CRS; pass a GeoDataFrame or a file")
+        raise InputError(f"{name} is a shape without a CRS; pass a GeoDataFrame or a file")
     if not isinstance(source, str | Path | gpd.GeoDataFrame | gpd.GeoSeries):
-        raise VectorError(
+        raise InputError(
             f"{name} is a {type(source).__name__}; pass a GeoDataFrame or a vector file. A raster "
             f"mask goes into masks= of velocity_from_pair or velocity_from_stack"
         )
-    without_crs = VectorError(
+    without_crs = InputError(
         f"{name} has no CRS; add its .prj file, or assign the one it was drawn in with geopandas, "
         f"such as set_crs(4326) for degrees"
     )
@@ -230,12 +226,12 @@ def read_shapes(
         shapes: gpd.GeoDataFrame = (
             read_vector(source, types=types, **options) if is_file else source
         )
-    except VectorError as error:
-        raise VectorError(f"{kind} {error}") from None
+    except InputError as error:
+        raise InputError(f"{kind} {error}") from None
     except Exception as error:  # each driver raises its own errors
         if re.search("Must pass either crs|naive geometries", str(error)):
             raise without_crs from None
-        raise VectorError(
+        raise InputError(
             f"{name} could not be read: {redacted(str(error))}; check its path and its format"
         ) from None
     if shapes.crs is None:
@@ -243,7 +239,7 @@ def read_shapes(
     present = set(shapes.geom_type[~shapes.is_empty].dropna())
     if present and not present & set(types):
         wanted = types[0].lower()
-        raise VectorError(
+        raise InputError(
             f"{name} has {', '.join(sorted(present))} but no {wanted}s; convert them to {wanted}s"
         )
     return select_layers(shapes.reset_index(drop=True), kind, name)
@@ -260,7 +256,7 @@ def read_vector(
     refuse_password(path)
     file = Path(path)
     if file.exists() and not (file.is_file() or file.is_dir()):
-        raise VectorError(f"{path} is not a regular file")  # reading a pipe would block forever
+        raise InputError(f"{path} is not a regular file")  # reading a pipe would block forever
     if file.suffix.lower() in (".json", ".geojson") and file.is_file():
         return _read_geojson(file, **options)
     is_zip = file.suffix.lower() == ".zip" and file.is_file()
@@ -271,7 +267,7 @@ def read_vector(
         for name in gpd.list_layers(location).dropna(subset="geometry_type").name
     ]
     if not layers:
-        raise VectorError(f"{redacted(path)} contains no shapes")
+        raise InputError(f"{redacted(path)} contains no shapes")
     chosen = [(name, layer) for name, layer in layers if layer.geom_type.isin(types).any()]
     if len(chosen) < 2:
         return (chosen or layers)[0][1]
@@ -293,7 +289,7 @@ def _read_geojson(file: Path, **options: Any) -> gpd.GeoDataFrame:
     try:
         return gpd.read_file(io.BytesIO(text.encode()), **options)
     except Exception:  # its message names a file in memory, and no line
-        raise VectorError(
+        raise InputError(
             f"{file} is not a valid GeoJSON ({_fault_in_json(text)}); export it again"
         ) from None
 
@@ -314,4 +310,4 @@ def _within_zip(path: Path) -> list[str]:
     for suffix in VECTOR_SUFFIXES:
         if members := [name for name in names if name.lower().endswith(suffix)]:
             return [f"/vsizip/{{{path.resolve()}}}/{name}" for name in members]
-    raise VectorError(f"{path} contains no vector file ({', '.join(VECTOR_SUFFIXES)})")
+    raise InputError(f"{path} contains no vector file ({', '.join(VECTOR_SUFFIXES)})")

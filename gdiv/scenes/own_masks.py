@@ -16,28 +16,22 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 
-from gdiv.base.errors import listed
+from gdiv.base.errors import InputError, listed
 from gdiv.base.files import redacted
 from gdiv.pixels.arrays import Mask
+from gdiv.scenes.axes import place, with_yx
 from gdiv.scenes.elevation import open_elevation, to_elevation
-from gdiv.scenes.grid import EAGER_PIXELS, GRID_TOLERANCE, lazy_if_large
-from gdiv.scenes.masks import MaskError, draw_masks, ground_beyond
+from gdiv.scenes.grid import EAGER_PIXELS, lazy_if_large
+from gdiv.scenes.masks import draw_masks, ground_beyond
 from gdiv.scenes.outlines import read_area
-from gdiv.scenes.regridding import (
-    Map,
-    MapError,
-    decode,
-    find_grid,
-    is_on_earth,
-    read_part,
-    regrid,
-    with_axes_last,
-)
+from gdiv.scenes.placing import describe_difference
+from gdiv.scenes.rasters import DRIVERS
+from gdiv.scenes.regridding import Map, decode, is_on_earth, read_part, regrid
 
-#: A dataset or a dictionary of layers by their names in `ROLES`, or the ice alone.
+#: A dataset or a dictionary of layers by their names in `LAYER_NAMES`, or the ice alone.
 Masks: TypeAlias = Mapping[Any, Any] | xr.DataArray | gpd.GeoDataFrame | str | Path
 #: Layers beside the images, and their names in lower case, the preferred one first.
-ROLES = {
+LAYER_NAMES = {
     "glacier": ("glacier", "glacier_mask", "ice", "ice_mask", "outline"),
     "stable": ("stable", "stable_mask", "stable_ground", "rock"),
     "unstable": ("unstable",),
@@ -45,14 +39,12 @@ ROLES = {
 }
 #: Fraction of a pixel that a mask must cover, as in a coarsened cube. Stable ground must be pure.
 MIN_COVER = {"glacier": 0.5, "stable": 1 - 1e-6, "unstable": 1e-6}
-#: Files with these endings are rasters, and all others are polygons.
-RASTER_SUFFIXES = (".tif", ".tiff", ".jp2", ".nc", ".nc4", ".png", ".jpg", ".jpeg", ".img")
 UNUSED = "the masks {} are not used; rename the mask of the ice to glacier"
 
 
 def layer_role(name: object) -> str:
-    """Find the role in `ROLES` of a layer by its name; empty if it has none."""
-    return next((role for role, names in ROLES.items() if str(name).lower() in names), "")
+    """Find the role in `LAYER_NAMES` of a layer by its name; empty if it has none."""
+    return next((role for role, names in LAYER_NAMES.items() if str(name).lower() in names), "")
 
 
 def align_masks(
@@ -83,7 +75,7 @@ def align_masks(
         if isinstance(source, xr.DataArray | np.ndarray):
             layers[role] = _array_on_grid(*_locate(source, role, given, shift), role, grid)
         elif not is_on_earth(grid):
-            raise MaskError(
+            raise InputError(
                 "masks from polygons or files need images with a CRS; assign it, here UTM zone 32 "
                 "north: rio.write_crs(32632)"
             )
@@ -131,12 +123,12 @@ def _name_sources(masks: Any) -> dict[str, Any]:
     if isinstance(masks, xr.Dataset):
         return _name_variables(masks)
     if not isinstance(masks, Mapping):
-        raise MaskError(
+        raise InputError(
             f"masks must be a Dataset, a DataArray, a GeoDataFrame, a path or a dictionary of "
             f"them, not {type(masks).__name__}"
         )
     if others := [key for key in _layer_names(masks) if not layer_role(key)]:
-        raise MaskError(f"the masks have {listed(others)}; name them {listed(ROLES)}")
+        raise InputError(f"the masks have {listed(others)}; name them {listed(LAYER_NAMES)}")
     return _by_role(masks)
 
 
@@ -145,7 +137,7 @@ def _name_variables(masks: xr.Dataset) -> dict[str, xr.DataArray]:
     sources = _by_role(masks)
     others = [key for key in _layer_names(masks) if key in masks.data_vars and not layer_role(key)]
     if len(others) > 1 and not sources:
-        raise MaskError(f"the masks have {listed(others)}; name them {listed(ROLES)}")
+        raise InputError(f"the masks have {listed(others)}; name them {listed(LAYER_NAMES)}")
     if others and not sources:
         sources = {"glacier": masks[others[0]]}
     elif others and "glacier" not in sources:
@@ -160,7 +152,9 @@ def _name_variables(masks: xr.Dataset) -> dict[str, xr.DataArray]:
 
 def _by_role(layers: Mapping[Any, Any]) -> dict[str, Any]:
     keys = {str(key).lower(): key for key in _layer_names(layers)}
-    present = {role: [name for name in names if name in keys] for role, names in ROLES.items()}
+    present = {
+        role: [name for name in names if name in keys] for role, names in LAYER_NAMES.items()
+    }
     return {role: layers[keys[names[0]]] for role, names in present.items() if names}
 
 
@@ -193,22 +187,22 @@ def _warn_of_unused(cube: xr.Dataset) -> None:
 
 
 def _is_raster(source: object) -> bool:
-    return isinstance(source, str | Path) and Path(source).suffix.lower() in RASTER_SUFFIXES
+    return isinstance(source, str | Path) and Path(source).suffix.lower() in DRIVERS
 
 
 def _file_on_grid(path: Any, role: str, grid: GeoBox) -> Any:
     if not isinstance(path, str | Path):
-        raise MaskError("the elevation among the masks must be a DataArray or the path of a raster")
+        raise InputError("the elevation among the masks must be a DataArray or a raster file")
     if role == "elevation":
         return open_elevation(path, grid)
     name = f"the mask {Path(str(path).partition('?')[0]).name}"
     try:
-        part = read_part(path, "|".join(ROLES[role]), grid)
+        part = read_part(path, "|".join(LAYER_NAMES[role]), grid)
     except (OSError, ValueError) as error:
-        raise MaskError(redacted(f"{name} could not be read: {error}")) from None
+        raise InputError(redacted(f"{name} could not be read: {error}")) from None
     values = regrid(part.values, part.grid, grid, Resampling.nearest)
     if np.isnan(values).all():
-        raise MaskError(f"{name} has no data within the images; check its CRS and position")
+        raise InputError(f"{name} has no data within the images; check its CRS and position")
     return _to_mask(values, role)
 
 
@@ -219,46 +213,37 @@ def _locate(
     name = f"the layer {role} of the masks"
     if isinstance(source, np.ndarray) and source.ndim == 2:
         source = xr.DataArray(source, dims=("y", "x"))
-    try:
-        layer = with_axes_last(xr.DataArray(source))
-        has_coordinates = not {*layer.dims[-2:], "xc"}.isdisjoint(layer.coords)
-        own = find_grid(layer, given.crs) if has_coordinates else given
-    except MapError as error:
-        raise MaskError(f"{name} cannot be located: {error}") from None
-    if layer.shape[-2:] != own.shape.yx:
-        raise MaskError(f"{name} is on another grid than the images; give it coordinates y and x")
-    if not has_coordinates:
+    data = with_yx(xr.DataArray(source).to_dataset(name="layer"), name)
+    if {"y", "x", "xc"}.isdisjoint(data.coords):
+        if (data.sizes["y"], data.sizes["x"]) != given.shape.yx:
+            raise InputError(f"{name} is on another grid than the images; give it coordinates y, x")
         if given.affine.a < 0 or given.affine.e > 0:
             warnings.warn(
                 f"{name} has no coordinates, and the images are not north up; it is taken to have "
                 f"their order of rows and columns",
                 stacklevel=2,
             )
-        return layer, given
+        return data["layer"].transpose(..., "y", "x"), given
+
+    data, own, _ = place(data, name, given.crs)
     if not is_on_earth(given):
         own = GeoBox(own.shape, own.affine, given.crs)
     moved = GeoBox(own.shape, Affine.translation(*shift) @ own.affine, own.crs)
-    if any(shift) and _shares_pixels(moved, given):  # it was made from the corners of the cube
+    if any(shift) and not describe_difference(moved, given):  # it has the corners of the cube
         own = moved
     footprint = np.broadcast_to(np.float32(1), own.shape.yx)
     if not (regrid(footprint, own, given, Resampling.nearest) == 1).any():
-        raise MaskError(
+        raise InputError(
             f"{name} is on another grid, whose coordinates lie outside the images; check them, and "
             f"assign its CRS with rio.write_crs"
         )
-    return layer, own
-
-
-def _shares_pixels(one: GeoBox, other: GeoBox) -> bool:
-    steps = np.array((~other.affine @ one.affine)[:6])
-    is_whole = np.abs(steps - steps.round()).max() <= GRID_TOLERANCE
-    return bool(one.crs == other.crs and is_whole and Affine(*steps.round()).is_orthonormal)
+    return data["layer"].transpose(..., "y", "x"), own
 
 
 def _array_on_grid(layer: xr.DataArray, own: GeoBox, role: str, grid: GeoBox) -> Any:
     """Values of a layer on the grid; joining datasets may have repeated it for each scene."""
     if layer.dtype.kind not in "biuf":
-        raise MaskError(f"the layer {role} of the masks has the type {layer.dtype}; use numbers")
+        raise InputError(f"the layer {role} of the masks has the type {layer.dtype}; use numbers")
     others = layer.dims[:-2]
     if role == "elevation":
         heights = decode(layer).mean(others) if others else decode(layer)

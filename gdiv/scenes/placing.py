@@ -37,6 +37,15 @@ MAX_SCALE_ERROR = 0.05
 #: Largest ratio of two pixel sizes that count as similar.
 SIMILAR = 1.25
 
+#: Stands for a projection that is missing or has no EPSG code, where two grids share it.
+ANY_PLANE = 3857
+
+#: Largest error of a resampled position, pixels. By default, GDAL errs by an eighth of a pixel.
+MAX_POSITION_ERROR = 0.001
+
+#: Margin of a window for the kernel of a resampling, pixels.
+KERNEL = 4
+
 #: Points along each side of a grid whose positions are compared with another grid.
 EDGE_POINTS = 33
 
@@ -104,7 +113,7 @@ def metric_grid(grid: GeoBox, name: str = "the image") -> GeoBox:
 
 def _centre(grid: GeoBox, name: str) -> tuple[float, float]:
     centre = point(*grid.affine @ (grid.width / 2, grid.height / 2), grid.crs)
-    with suppress(ProjError):
+    with suppress(ProjError, ValueError):  # it has a local CRS, or none
         longitude, latitude = centre.to_crs("EPSG:4326").coords[0]
         if abs(latitude) <= 90 and not grid.affine.is_degenerate:
             return longitude, latitude
@@ -193,6 +202,12 @@ def cover(grid: GeoBox, other: GeoBox, margin: int = 0) -> Window:
         for places, size in ((rows, grid.height), (columns, grid.width))
     ]
     return slice(*ends[0]), slice(*ends[1])
+
+
+def crop_to_box(grid: GeoBox, box: Any, margin: float) -> GeoBox:
+    """Crop a north-up grid to a box in its CRS, with a margin in metres."""
+    widened = tuple(box + margin * np.array([-1, -1, 1, 1]))
+    return grid[cover(grid, GeoBox.from_bbox(widened, grid.crs, shape=(8, 8), tight=True))]
 
 
 def spanning_grid(grid: GeoBox, others: Iterable[GeoBox]) -> GeoBox:

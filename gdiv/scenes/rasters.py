@@ -129,8 +129,8 @@ def gdal_name(link: str) -> str:
         return f"/vsis3/{link[5:]}" if link.startswith("s3://") else f"/vsicurl/{link}"
     path = Path(link).absolute()
     file = stored_file(path)
-    if file == path:
-        return str(path)
+    if file == path:  # or it is GDAL's name already, such as /vsizip/a.zip/b.tif
+        return str(path) if os.path.exists(path) else link  # noqa: PTH110  (it may be too long)
     member = path.relative_to(file).as_posix()
     for ending, system in SYSTEMS.items():
         if file.name.lower().endswith(ending):
@@ -139,29 +139,45 @@ def gdal_name(link: str) -> str:
 
 
 def gdal_options(link: str) -> dict[str, str]:
-    """Choose the settings of GDAL for a link; it trusts the certificates that requests trusts."""
+    """Choose the settings of GDAL for a link; the user's own ones for requests have priority."""
     if not is_remote(link):
         return LOCAL_OPTIONS
-    bundle = os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE")
-    return REMOTE_OPTIONS | ({"GDAL_CURL_CA_BUNDLE": bundle} if bundle else {})
+    options = REMOTE_OPTIONS.copy()
+    if bundle := os.environ.get("REQUESTS_CA_BUNDLE") or os.environ.get("CURL_CA_BUNDLE"):
+        options["GDAL_CURL_CA_BUNDLE"] = bundle
+    given = {*os.environ, *(rasterio.env.getenv() if rasterio.env.hasenv() else ())}
+    return {key: value for key, value in options.items() if key not in given or "HTTP" not in key}
 
 
 @contextmanager
 def open_raster(link: str | Path, any_format: bool = False) -> Iterator[DatasetReader]:
-    """Open a file in a format of `DRIVERS`; `any_format` is for files that the user has named."""
+    """Open a scene in the format of its ending; `any_format` is for files that the user named."""
     link = str(link)
-    files = [] if is_remote(link) else [Path(link), stored_file(Path(link))]
-    endings = [file.suffix.lower() for file in files]
-    drivers = [name for ending in (".tif", *endings) for name in DRIVERS.get(ending, [])]
-    with rasterio.Env(**gdal_options(link)) as gdal:
-        for ending in CONDA_DRIVERS.keys() & set(endings):
+    drivers = [name for ending in (".tif", *_endings(link)) for name in DRIVERS.get(ending, [])]
+    with (
+        rasterio.Env(**gdal_options(link)),
+        open_with(None if any_format else drivers, link) as file,
+    ):
+        yield file
+
+
+def open_with(drivers: list[str] | None, link: str) -> DatasetReader:
+    """Open a link with some drivers or any, under the settings of GDAL that the caller has made."""
+    for ending in CONDA_DRIVERS.keys() & _endings(link):
+        with rasterio.Env() as gdal:
             if CONDA_DRIVERS[ending] not in gdal.drivers():  # GDAL would call the file unreadable
                 raise InputError(
                     f"GDAL lacks the driver for {ending} files; install it: "
                     f"conda install libgdal-{CONDA_DRIVERS[ending].lower()}"
                 )
-        with DatasetReader(gdal_name(link), None if any_format else drivers, False) as file:
-            yield file
+    with warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning):
+        return DatasetReader(gdal_name(link), drivers, sharing=False)
+
+
+def _endings(link: str) -> set[str]:
+    """Endings of a local file, and of the archive or netCDF file that contains it."""
+    files = [] if is_remote(link) else [Path(link), stored_file(Path(link))]
+    return {file.suffix.lower() for file in files}
 
 
 def list_layers(link: str, name: str, any_format: bool = False) -> list[Layer]:
@@ -170,10 +186,7 @@ def list_layers(link: str, name: str, any_format: bool = False) -> list[Layer]:
     try:
         if stored.suffix.lower() in (".nc", ".nc4") and not is_remote(link):
             return _list_variables(stored, name)
-        with (
-            warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning),
-            open_raster(link, any_format) as file,
-        ):
+        with open_raster(link, any_format) as file:
             return _list_bands(file, link, name)
     except OSError as error:
         reason = short_message(error.__cause__ or error)
@@ -324,10 +337,7 @@ def frame_of_layer(layer: Layer) -> float:
     if layer.link.lower().endswith(".jp2"):  # it is slow to read, and its products use zero
         return np.nan
     try:
-        with (
-            warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning),
-            open_raster(layer.link, any_format=True) as file,
-        ):
+        with open_raster(layer.link, any_format=True) as file:
             return find_frame(lambda window: file.read(layer.number, window=window), file.shape)
     except RasterioIOError:  # the check of all its pixels reports the damage
         return np.nan

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import pandas as pd
 import shapely
 
-from gdiv.base.errors import FixableError
+from gdiv.base.errors import InputError
 from gdiv.base.files import decode_text
 from gdiv.scenes.dates import plain_text
 
@@ -36,10 +36,6 @@ Headings = Mapping[str, str]
 Row = tuple[int, list[Any]]
 
 
-class TableError(FixableError, ValueError):
-    """A table cannot be used; the message names the cell and the fix."""
-
-
 class Sheet(NamedTuple):
     """Headings of a table, and the rows below them that have content."""
 
@@ -57,7 +53,7 @@ def read_sheet(source: Path | pd.DataFrame, columns: Headings, name: str = "the 
     """
     if isinstance(source, pd.DataFrame):
         if len(source) > MAX_ROWS:
-            raise TableError(f"{name} has more than {MAX_ROWS:,} rows; keep those that you need")
+            raise InputError(f"{name} has more than {MAX_ROWS:,} rows; keep those that you need")
         # The headings have the number 0, so that the rows count from 1.
         parts = {"": _with_content(_frame_rows(source), start=1 - source.columns.nlevels)}
         return _choose_part(parts, columns, name)._replace(has_letters=False)
@@ -66,10 +62,10 @@ def read_sheet(source: Path | pd.DataFrame, columns: Headings, name: str = "the 
             warnings.filterwarnings("ignore", module="openpyxl")  # of styles and extensions
             parts, is_text = _split_file(source)
             return _choose_part(parts, columns, source.name, is_text)
-    except TableError:
+    except InputError:
         raise
     except Exception as error:  # openpyxl raises errors of many kinds
-        raise TableError(
+        raise InputError(
             f"{source.name} could not be read ({error}); save the table as CSV or xlsx"
         ) from None
 
@@ -136,7 +132,7 @@ def _choose_part(
             tops[key] = top[found.index(counts[key]) :]
             starts[key] = tops[key][0][0] if is_text else 0
     if not tops:
-        raise TableError(f"{name} could not be read (it is empty); add headings and rows")
+        raise InputError(f"{name} could not be read (it is empty); add headings and rows")
 
     # 2. Among equals, the first worksheet wins, or the separator that finds the headings sooner.
     best = max(tops, key=lambda key: (counts[key], key != " ", -starts[key]))
@@ -149,7 +145,7 @@ def _choose_part(
     (_, header), *first_rows = tops[best]
     later_rows = list(islice(parts[best], MAX_ROWS + 1))
     if len(first_rows) + len(later_rows) > MAX_ROWS:
-        raise TableError(f"{name} has more than {MAX_ROWS:,} rows; keep those that you need")
+        raise InputError(f"{name} has more than {MAX_ROWS:,} rows; keep those that you need")
     first_rows += [(number, _clean(row)) for number, row in later_rows]
     return Sheet(name, list(map(str, header)), first_rows, best if is_text else "")
 

@@ -17,9 +17,9 @@ from typing import Any
 import pandas as pd
 import shapely
 
-from gdiv.base.errors import listed
+from gdiv.base.errors import InputError, listed
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
-from gdiv.scenes.sheets import Headings, Sheet, TableError, find_columns, read_sheet, unit_in
+from gdiv.scenes.sheets import Headings, Sheet, find_columns, read_sheet, unit_in
 
 #: Cell in a row of units below the headings.
 UNIT_CELL = re.compile(r"[(\[].*[)\]]|[cdkm]?m([ /].*)?|°.?|deg\w*|y{4}.*|dd\W.*|units?")
@@ -68,7 +68,7 @@ class Table:
         rows = {}
         for number, row in sheet.rows:
             if sheet.separator and any(row[len(sheet.header) :]) and not row[0].startswith("#"):
-                raise TableError(
+                raise InputError(
                     f"{self.name}, row {number} has {len(row)} cells for {len(sheet.header)} "
                     f"columns; decimals need a point, or semicolons between columns"
                 )
@@ -100,20 +100,20 @@ class Table:
         self.units = {names.get(name, name): unit for name, unit in self.units.items()}
         self.candidates = {names.get(name, name): each for name, each in self.candidates.items()}
 
-    def fault(self, row: int, column: str, problem: str) -> TableError:
+    def fault(self, row: int, column: str, problem: str) -> InputError:
         """Make an error that names a cell; `problem` follows "which" and states the fix."""
         rounds, last = divmod(self.candidates[column][0], len(ascii_uppercase))
         letter = ["", *ascii_uppercase][rounds] + ascii_uppercase[last]
         cell = f"cell {letter}{row}" if self.sheet.has_letters else f"row {row}"
         subject = f"the {self.noun} {self.cells.loc[row].get(self.key, '')}".strip()
         content = f"{subject} has the {self.heading(column)} '{self.cells[column][row]}'"
-        return TableError(f"{self.name}, {cell}: {content}, which {problem}")
+        return InputError(f"{self.name}, {cell}: {content}, which {problem}")
 
     def column(self, name: str) -> pd.Series:
         """Return the cells of a column as they were written."""
         first, *others = self.candidates[name]
         if others:
-            raise TableError(
+            raise InputError(
                 f"{self.name} has two columns for {name}, '{self.heading(name)}' (column "
                 f"{first + 1}) and '{self.sheet.header[others[0]]}' (column {others[0] + 1}); "
                 f"rename or remove one"
@@ -156,7 +156,7 @@ class Table:
 
     def infer(self, column: str) -> pd.Series:
         """Read a column of unknown meaning: as numbers if all cells are; NaN for empty ones."""
-        with suppress(TableError):
+        with suppress(InputError):
             numbers = self.numbers(column)
             return numbers.astype(int) if (numbers % 1 == 0).all() else numbers
         return self.cells[column].where(self.cells[column] != "").infer_objects()
@@ -169,7 +169,7 @@ def read_scene_list(source: Path | pd.DataFrame) -> pd.DataFrame:
     """
     table = Table(read_sheet(source, SCENE_HEADINGS), SCENE_HEADINGS, "scene")
     if "file" not in table.cells:
-        raise TableError(
+        raise InputError(
             f"{table.name} has no column file; {table.list_headings()}; add one with the scenes' "
             f"files"
         )

@@ -41,6 +41,7 @@ from gdiv.scenes.load import FILL_VALUES, hide_voids
 from gdiv.scenes.masks import MARGIN, SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
 from gdiv.scenes.outlines import read_area
 from gdiv.scenes.placing import (
+    KERNEL,
     SIMILAR,
     cover,
     describe_difference,
@@ -50,9 +51,8 @@ from gdiv.scenes.placing import (
     spanning_grid,
 )
 from gdiv.scenes.rasters import SYNTHETIC_MARK, find_frame, is_remote, list_layers
-from gdiv.scenes.regridding import KERNEL, NODATA_KEYS, describe_resampling, resample
+from gdiv.scenes.regridding import NODATA_KEYS, describe_resampling, resample
 from gdiv.scenes.sensors import orbit_in_name, orbit_in_tags
-from gdiv.scenes.sheets import TableError
 
 #: The two images of a pair.
 ROLES = ("reference", "secondary")
@@ -290,7 +290,7 @@ def _look_up(image: Path) -> pd.Series:
         try:
             if rows := match_scene_list(folder, [image])[0]:
                 return rows[image].dropna()
-        except (TableError, InputError) as error:
+        except InputError as error:
             warnings.warn(f"dates and orbits in {folder} are not used: {error}", stacklevel=2)
     return pd.Series()
 

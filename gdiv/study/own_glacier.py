@@ -13,14 +13,14 @@ import shapely
 import yaml
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import StudyError
+from gdiv.base.errors import InputError, StudyError
 from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import hash_parts, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.catalog import Season
 from gdiv.scenes.grid import grid_crs, utm_half
 from gdiv.scenes.masks import SURROUNDINGS
-from gdiv.scenes.outlines import VectorError, middle_of_years, read_polygons
+from gdiv.scenes.outlines import middle_of_years, read_polygons
 
 #: Maximum time between the first and last scene of one season, days.
 ONE_SEASON = 200
@@ -96,7 +96,7 @@ def _box(grids: Sequence[GeoBox], outline: Path, when: datetime) -> list[float]:
     grid = GeoBox.from_bbox(scene_extent.bounds, projection, resolution=size)
     try:
         ice = read_polygons(outline, "outline", grid, when=when)
-    except VectorError as error:
+    except InputError as error:
         raise StudyError(f"the {error}") from None
     shown = ice[ice.intersects(scene_extent)]  # the file may contain other glaciers
     if shown.empty:

@@ -11,9 +11,9 @@ import geopandas as gpd
 import numpy as np
 import pandas as pd
 
-from gdiv.base.errors import listed
+from gdiv.base.errors import InputError, listed
 from gdiv.scenes.grid import Box, box_polygon
-from gdiv.scenes.sheets import Sheet, TableError
+from gdiv.scenes.sheets import Sheet
 from gdiv.scenes.tables import Table
 
 #: Headings of GLAMOS. ``glacier`` is the number in the Swiss inventory.
@@ -62,7 +62,7 @@ def open_glamos(sheet: Sheet, box: Box) -> Table:
     is_placed = (x > 0) & (y > 0)
     if not is_on_map.any():
         unplaced = "" if is_placed.all() else f" (rows without a position: {(~is_placed).sum()})"
-        raise TableError(
+        raise InputError(
             f"{table.name} has no survey on this map{unplaced}; GLAMOS surveys few glaciers"
         )
     glacier = table.cells.pop("glacier")

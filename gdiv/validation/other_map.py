@@ -11,11 +11,12 @@ import rasterio
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.errors import InputError
 from gdiv.base.files import redacted, short_message
 from gdiv.catalog.models import ItsLive
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import pixel_centres
-from gdiv.scenes.regridding import MapError, open_map
+from gdiv.scenes.regridding import open_map
 from gdiv.velocity.derived.field import Field
 from gdiv.velocity.derived.headline import format_value
 from gdiv.velocity.quantities import SPEED, read_map
@@ -69,9 +70,9 @@ def read_other_map(
         speed = read_map(location, SPEED, grid)
         speed = speed / _scale_of(location, grid) if on_map else speed
     except (OSError, ValueError) as error:
-        raise MapError(f"{label} could not be read: {redacted(short_message(error))}") from None
+        raise InputError(f"{label} could not be read: {redacted(short_message(error))}") from None
     if np.isnan(speed).all():
-        raise MapError(f"{label} has no speed over the glacier")
+        raise InputError(f"{label} has no speed over the glacier")
     located = xr.DataArray(speed, pixel_centres(grid), ("y", "x"))
     return OtherMap(label, period or "period not stated", located)
 
@@ -104,12 +105,12 @@ def fetch_mosaic(
     )
     try:
         if not region:
-            raise MapError("no mosaic of ITS_LIVE is known for this glacier")
+            raise InputError("no mosaic of ITS_LIVE is known for this glacier")
         address = service.mosaic.replace("{region}", region)
         is_open = region == HIGH_MOUNTAIN_ASIA
         label = "ITS_LIVE, whose scale is uncertain by 10 % here" if is_open else "ITS_LIVE"
         with rasterio.Env(**IMPATIENT):
             return read_other_map(address, label, service.mosaic_period, grid, not is_open)
-    except MapError as error:
+    except InputError as error:
         warnings.warn(f"{error}; to compare with a map, add --compare FILE", stacklevel=2)
         return None

@@ -17,12 +17,12 @@ import pandas as pd
 import pyproj
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.errors import listed
+from gdiv.base.errors import InputError, listed
 from gdiv.scenes.companions import TABLE_SUFFIXES
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
 from gdiv.scenes.grid import Box, box_polygon
-from gdiv.scenes.outlines import VectorError, read_shapes
-from gdiv.scenes.sheets import TableError, read_sheet
+from gdiv.scenes.outlines import read_shapes
+from gdiv.scenes.sheets import read_sheet
 from gdiv.scenes.tables import Table, as_text
 from gdiv.validation.glamos import is_glamos, open_glamos
 from gdiv.validation.surveys import (
@@ -116,7 +116,7 @@ def read_stake_table(
         else:
             stakes = _join_positions(stakes, name) if "date" in columns else stakes
             stakes = standardise_surveys(stakes, map_crs, _read_crs(table))
-    except (TableError, VectorError, StakeError) as error:
+    except (InputError, StakeError) as error:
         raise StakeError(str(error) if name in str(error) else f"{name}: {error}") from None
     period = stakes.filter(["name", "year"] if "speed" in columns else ["name", "start", "end"])
     _warn(stakes[period.duplicated()], name, "listed twice for one period")
@@ -313,12 +313,12 @@ def _check_positions(table: Table, stakes: gpd.GeoDataFrame, box: Box) -> None:
         _warn(stakes[~inside], table.name, "outside the map and not compared")
 
 
-def _position_fault(table: Table, row: int, problem: str) -> TableError:
+def _position_fault(table: Table, row: int, problem: str) -> InputError:
     """Error that names the point of a row, or its empty or else its first coordinate."""
     columns = [name for name in ("lon", "lat", "x", "y") if name in table.cells][:2]
     if not columns or "geometry" in table.cells:
         stake = f"the point of the stake {table.cells.name[row]}"
-        return TableError(f"{table.name}, row {row}: {stake} {problem}")
+        return InputError(f"{table.name}, row {row}: {stake} {problem}")
     empty = [name for name in columns if pd.isna(table.parse(name, str)[row])]
     return table.fault(row, (empty or columns)[0], problem)
 

@@ -7,16 +7,10 @@ from typing import NamedTuple
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.regridding import (
-    LENGTHS,
-    UNSTATED,
-    Map,
-    MapError,
-    interpolate,
-    metres_per,
-    read_part,
-)
+from gdiv.scenes.axes import LENGTHS, UNSTATED, metres_per
+from gdiv.scenes.regridding import Map, interpolate, read_part
 
 #: Years, by the pattern of a unit.
 TIMES = {
@@ -50,7 +44,7 @@ def metres_per_year(unit: str) -> float:
     metres = [factor for pattern, factor in LENGTHS.items() if re.fullmatch(pattern, length)]
     years = [factor for pattern, factor in TIMES.items() if re.fullmatch(pattern, time)]
     if not metres or not years:
-        raise MapError(f"the unit {unit!r} is unknown; set it to one such as m/yr or m/day")
+        raise InputError(f"the unit {unit!r} is unknown; set it to one such as m/yr or m/day")
     return metres[0] / years[0]
 
 

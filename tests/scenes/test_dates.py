@@ -8,13 +8,8 @@ import pandas as pd
 import pytest
 from hypothesis import given, settings, strategies as st
 
-from gdiv.scenes.dates import (
-    AmbiguousNameError,
-    DateError,
-    date_in_name,
-    day_comes_first,
-    parse_date,
-)
+from gdiv.base.errors import InputError
+from gdiv.scenes.dates import DateError, date_in_name, day_comes_first, parse_date
 
 #: Formats of a day, in which D and M are the day and the month without a leading zero.
 DAYS = [
@@ -99,7 +94,7 @@ def test_other_numbers_are_not_dates(name):
     ],
 )
 def test_spans_and_ambiguous_days_in_a_name_are_refused(name):
-    with pytest.raises(AmbiguousNameError, match=r"scenes\.csv"):
+    with pytest.raises(InputError, match=r"scenes\.csv"):
         date_in_name(name)
 
 
@@ -152,7 +147,7 @@ def test_damaged_dates_and_names_raise_no_other_error(moment, place, damage):
     for form in (*NAMES, *DAYS, *(DAYS[0] + time for time in TIMES)):
         text = moment.strftime(form)
         damaged = text[: place % len(text)] + damage + text[place % len(text) + 1 :]
-        with suppress(AmbiguousNameError):
+        with suppress(InputError):
             found = date_in_name(damaged)
             assert found is None or 1809 <= found.year <= 2100
         with suppress(DateError):

@@ -13,8 +13,9 @@ from rasters import write_geotiff
 from stac_server import StacServer
 from tiles import make_item
 
+from gdiv.base.errors import InputError
 from gdiv.scenes import elevation as terrain
-from gdiv.scenes.elevation import ElevationError, NoElevationError, read_elevation
+from gdiv.scenes.elevation import NoElevationError, read_elevation
 from gdiv.scenes.grid import study_grid
 
 
@@ -64,7 +65,7 @@ def test_the_tiles_of_a_collection_are_joined(glacier, tiles, monkeypatch):
         with pytest.raises(NoElevationError, match=r"no data .*Mer de Glace; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/none", glacier, grid)
         monkeypatch.setattr(terrain, "MAX_TILES", 1)
-        with pytest.raises(ElevationError, match=r"1 tiles .*Mer de Glace.; .*GeoTIFF"):
+        with pytest.raises(InputError, match=r"1 tiles .*Mer de Glace.; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
     whole = read_elevation(write(tiles / "whole.tif", 6.92), glacier, grid)
     np.testing.assert_allclose(elevation, whole, atol=0.3)
@@ -76,20 +77,20 @@ def test_a_failed_tile_or_a_local_link_is_an_error_and_no_gap(glacier, tiles, mo
     with StacServer(tiles) as server:
         collection = f"{server.url}/collections/cop-dem-glo-30"
         server.broken = {"b.tif": 503}
-        with pytest.raises(ElevationError, match="could not be read.*elevation: null") as error:
+        with pytest.raises(InputError, match="could not be read.*elevation: null") as error:
             read_elevation(collection, glacier, grid)
         assert not isinstance(error.value, NoElevationError)
         local = {"assets": {"data": {"href": str(tiles / "a.tif")}}}
         monkeypatch.setattr(server, "absolute", lambda item: item | local)
-        with pytest.raises(ElevationError, match="not http, https or s3"):
+        with pytest.raises(InputError, match="not http, https or s3"):
             read_elevation(collection, glacier, grid)
 
 
 def test_a_missing_or_distant_terrain_model_is_named(glacier, tmp_path):
     grid = study_grid(glacier.bbox, glacier.epsg)
-    with pytest.raises(ElevationError, match=r"dem.tif could not be read"):
+    with pytest.raises(InputError, match=r"dem.tif could not be read"):
         read_elevation(tmp_path / "dem.tif", glacier, grid)
-    with pytest.raises(ElevationError, match="no data over"):
+    with pytest.raises(InputError, match="no data over"):
         read_elevation(write(tmp_path / "far.tif", 10.0), glacier, grid)
 
 

@@ -4,8 +4,8 @@ import pandas as pd
 import pytest
 from small_world import RGI7, make_ice, write_inventory
 
+from gdiv.base.errors import InputError
 from gdiv.scenes.inventory import find_glacier, is_outline
-from gdiv.scenes.outlines import VectorError
 from gdiv.scenes.rgi import InventoryError
 
 pytestmark = pytest.mark.slow
@@ -130,7 +130,7 @@ def test_a_mistyped_path_is_sent_to_no_server(small_world, tmp_path, monkeypatch
     (tmp_path / "my outlines").mkdir()
     paths = ["tongue.gpk", "TONGUE.GPK", "my tongue.geojsn", "outlines/tongue", "glacier/Zongo"]
     for path in [*paths, "~/x.shp", "../a tongue", "my outlines/tongue", r"C:\\ice\\tongue"]:
-        with pytest.raises(VectorError, match="does not exist; check its path"):
+        with pytest.raises(InputError, match="does not exist; check its path"):
             find_glacier(path)
     assert not small_world.requested
 

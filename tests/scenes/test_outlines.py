@@ -8,6 +8,7 @@ import pandas as pd
 import pytest
 import shapely
 
+from gdiv.base.errors import InputError
 from gdiv.scenes import outlines
 from gdiv.scenes.masks import make_masks
 
@@ -63,7 +64,7 @@ def test_only_the_glaciers_own_outline_is_taken_from_every_version_of_the_invent
 )
 def test_shapes_other_than_polygons_are_rejected_by_name(shape, message, twin, glacier, tmp_path):
     gpd.GeoDataFrame(geometry=[shape], crs=4326).to_file(tmp_path / "a.geojson")
-    with pytest.raises(outlines.VectorError, match=message):
+    with pytest.raises(InputError, match=message):
         outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
 
 
@@ -72,9 +73,9 @@ def test_a_shapefile_without_projection_is_rejected_with_a_remedy(
 ):
     gpd.read_file(twin_folder / "outline.geojson").to_file(tmp_path / "a.shp")
     (tmp_path / "a.prj").unlink()
-    with pytest.raises(outlines.VectorError, match="has no CRS; .*set_crs"):
+    with pytest.raises(InputError, match="has no CRS; .*set_crs"):
         outlines.read_outline(tmp_path / "a.shp", glacier, twin["grid"])
-    with pytest.raises(outlines.VectorError, match="has no CRS; .*set_crs"):
+    with pytest.raises(InputError, match="has no CRS; .*set_crs"):
         outlines.read_polygons(tmp_path / "a.shp", "outline", twin["grid"])
 
 
@@ -112,9 +113,7 @@ def test_a_zip_with_folders_self_crossings_and_empty_shapes_are_read(
 
 def test_a_broken_geojson_is_named(twin, glacier, tmp_path):
     (tmp_path / "a.geojson").write_text('{"type": "FeatureCollection", "fea')
-    with pytest.raises(
-        outlines.VectorError, match=r"a.geojson .*valid GeoJSON.*export it again"
-    ) as error:
+    with pytest.raises(InputError, match=r"a.geojson .*valid GeoJSON.*export it again") as error:
         outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
     assert "vsimem" not in str(error.value)
 
@@ -164,7 +163,7 @@ def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin,
     assert ice.count_coordinates().sum() < 5000
     assert ice.area.sum() == pytest.approx(traced.area.sum(), rel=1e-3)
     monkeypatch.setitem(outlines.LIMITS, "vertices", (1000, "simplify"))
-    with pytest.raises(outlines.VectorError, match=r"100,001 vertices.*1,000; simplify"):
+    with pytest.raises(InputError, match=r"100,001 vertices.*1,000; simplify"):
         outlines.read_area(traced, "outline", grid)
     with_distant_ice = pd.concat([circle(100, grid), traced.translate(50_000)])
     assert len(outlines.read_area(with_distant_ice, "outline", grid)) == 1

@@ -124,7 +124,7 @@ def test_an_assumption_is_stated(masks, message):
         (MASK.assign_coords(x=MASK.x + 1e5), "on another grid"),
         (ICE[1:], "on another grid"),
         (MASK.drop_isel(x=[40, 41]), "not evenly spaced"),
-        (MASK.rename(x="a", y="b"), "name those of the map y and x"),
+        (MASK.rename(x="a", y="b"), "do not show which is x"),
         (xr.Dataset({"a": MASK, "b": MASK}), "have a, b; name them glacier"),
         ([MASK], "masks must be a Dataset"),
     ],

@@ -5,7 +5,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
-from gdiv.scenes.sheets import TableError
+from gdiv.base.errors import InputError
 from gdiv.scenes.tables import read_scene_list
 
 EXPECTED = pd.DataFrame(
@@ -67,5 +67,5 @@ def test_a_table_may_lack_dates_orbits_or_rows(read):
     ],
 )
 def test_a_fault_names_its_cell(rows, cell, read):
-    with pytest.raises(TableError, match=f"scenes.csv, cell {cell}:"):
+    with pytest.raises(InputError, match=f"scenes.csv, cell {cell}:"):
         read(f"file,date,orbit\n{rows}")

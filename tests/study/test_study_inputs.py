@@ -11,10 +11,8 @@ import shapely
 from rasters import write_geotiff
 from stac_server import StacServer
 
-from gdiv.base.errors import StudyError
-from gdiv.scenes.elevation import ElevationError
+from gdiv.base.errors import InputError, StudyError
 from gdiv.scenes.grid import study_grid
-from gdiv.scenes.outlines import VectorError
 from gdiv.study.opening import open_study
 from gdiv.study.runner.freshness import signatures
 
@@ -157,7 +155,7 @@ def test_following_the_advice_on_a_missing_outline_helps(
         use_catalog(f"services: {{outlines: ['{server.url}/files/gone']}}")
         study = open_study("mer-de-glace", "smoke", server.url, tmp_path / "run")
         study.save("items", twin["items"])
-        with pytest.raises(VectorError, match=r"gone/11_rgi60.*HTTP 404.*beside the") as error:
+        with pytest.raises(InputError, match=r"gone/11_rgi60.*HTTP 404.*beside the") as error:
             study.outline(twin["grid"])
     named = re.search(r"save it as (.*)", str(error.value))[1]
     beside = next(study.folder.rglob("items.json")).with_name("outline.geojson")
@@ -201,7 +199,7 @@ def test_a_study_goes_on_without_elevation_only_after_an_empty_reply(twin, tmp_p
         study = open_study("mer-de-glace", "smoke", server.url, tmp_path / "run")
         assert study.elevation_on(twin["grid"]) is None
         server.faults = [503] * 20
-        with pytest.raises(ElevationError, match="repeat the command"):
+        with pytest.raises(InputError, match="repeat the command"):
             study.elevation_on(twin["grid"])
 
 

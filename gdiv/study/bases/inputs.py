@@ -14,7 +14,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
-from gdiv.base.errors import StudyError, counted
+from gdiv.base.errors import InputError, StudyError, counted
 from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import Source, built_in_catalog
 from gdiv.pixels.arrays import Image
@@ -144,7 +144,7 @@ class StudyInputs(StoredStudy):
         try:
             return fetch_file(location, self.glacier.outline_sha256)
         except OSError as error:
-            raise outlines.VectorError(
+            raise InputError(
                 f"the outline of {self.glacier.label} could not be read from {error}; "
                 f"{self._how_to_add_outline()}"
             ) from None

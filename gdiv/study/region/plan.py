@@ -10,13 +10,13 @@ import pyproj
 import shapely
 from pydantic import ValidationError
 
-from gdiv.base.errors import StudyError, counted, listed
+from gdiv.base.errors import InputError, StudyError, counted, listed
 from gdiv.base.files import remove_parts
 from gdiv.catalog import Glacier, Profile, load_catalog
 from gdiv.scenes.by_place import find_climate
 from gdiv.scenes.grid import box_polygon, choose_projection, study_grid
 from gdiv.scenes.masks import SURROUNDINGS
-from gdiv.scenes.outlines import RGI_COLUMNS, VectorError, middle_of_years, read_inventory
+from gdiv.scenes.outlines import RGI_COLUMNS, middle_of_years, read_inventory
 from gdiv.scenes.spelling import match_names, suggest_names
 from gdiv.study.opening import resolve_source
 from gdiv.study.own_glacier import key_of
@@ -75,7 +75,7 @@ def describe_glaciers(
     """
     try:
         ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
-    except VectorError as error:
+    except InputError as error:
         raise StudyError(f"the {error}") from None
     ice = ice.assign(km2=ice.to_crs(EQUAL_AREA).area / KM2).reset_index(drop=True)
     ice["label"] = _read_names(ice)

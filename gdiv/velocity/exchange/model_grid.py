@@ -12,7 +12,7 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import listed
 from gdiv.scenes.grid import pixel_centres
-from gdiv.scenes.regridding import open_map, read_numbers
+from gdiv.scenes.regridding import open_map, read_band
 from gdiv.velocity.derived.field import SQUARE, ProductError
 
 #: Attribute in which OGGM and IGM state their projection.
@@ -72,7 +72,7 @@ def _read_netcdf(path: Path) -> tuple[xr.Dataset, Any]:
                 labels = {
                     k: text for k, text in file.tags(1).items() if k in ("units", "long_name")
                 }
-                maps[name] = (("y", "x"), read_numbers(file, file.count), labels)
+                maps[name] = (("y", "x"), read_band(file, file.count), labels)
     if timed:
         message = f"{listed(timed)} of {path.name} have several times or levels; the last is used"
         warnings.warn(message, stacklevel=2)
