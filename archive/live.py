@@ -30,7 +30,7 @@ from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.validation.other_map import fetch_mosaic
 from gdiv.validation.real_data.originals import read_registry
 from gdiv.validation.real_data.sets import SETS, make_set
-from gdiv.validation.stakes import COMPARED, read_stakes
+from gdiv.validation.stakes import COMPARED, compare_with_surveys, read_stakes
 from gdiv.velocity.derived.field import Field
 
 GLACIERS = ("rhone", "mer-de-glace")
@@ -112,7 +112,7 @@ class Visit:
             return self._meet_stakes(study.open("mosaic-joint-raft").load())
 
     def _meet_stakes(self, velocity: xr.Dataset) -> Answer:
-        table = gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), self.stakes)
+        table = compare_with_surveys(gdiv.annual_velocity(velocity), self.stakes)
         table = table[table.status == COMPARED]
         misfit, speed = table.difference.abs().mean(), table.measured.mean()
         is_right = 2 * len(table) >= len(self.stakes) and misfit <= MISFIT * speed

@@ -17,9 +17,9 @@ from texture_pairs import make_clean_pairs
 from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.command.entry import COLLECTIONS
-from gdiv.scenes import archive, downloads, fetch, outlines, rasters
+from gdiv.scenes import access, archive, downloads, outlines, rasters
+from gdiv.scenes.archive_cube import load_cube
 from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.clearest import load_cube
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
 from gdiv.twin.scenes import render_twin
@@ -200,10 +200,9 @@ def small_world(tmp_path, use_catalog, short_waits):
 def short_waits(monkeypatch, request):
     """Shorten the waits between attempts; tests of slow responses also have a short timeout."""
     seconds = 1 if "slow" in request.node.name else 30
-    monkeypatch.setattr(archive, "RETRY", archive.RETRY.new(backoff_factor=0))
-    monkeypatch.setattr(fetch, "PAUSES", (0, 0))
+    monkeypatch.setattr(access, "PAUSES", (0, 0, 0))
     monkeypatch.setattr(downloads, "BACKOFF", 0)
-    monkeypatch.setattr(archive, "TIMEOUT", seconds)
+    monkeypatch.setattr(downloads, "TIMEOUT", seconds)
     options = {
         "GDAL_HTTP_MAX_RETRY": "1",
         "GDAL_HTTP_RETRY_DELAY": "0.05",

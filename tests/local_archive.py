@@ -5,7 +5,7 @@ import json
 from stac_server import StacServer
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes import archive, clearest
+from gdiv.scenes import archive, archive_cube, clearest
 from gdiv.scenes.archive_stack import ArchiveStack
 
 
@@ -34,7 +34,9 @@ def load_lazily(server, glacier, twin, folder):
     """
     with StacServer(folder) as first:
         source, items, table = judge_from(first, glacier, twin, years=(2020, 2021))
-    return clearest.load_cube(relocate(items, first, server), table, source, twin["grid"]), table
+    return archive_cube.load_cube(
+        relocate(items, first, server), table, source, twin["grid"]
+    ), table
 
 
 def relocate(items, first, second):

@@ -18,6 +18,13 @@ import shapely
 CLASSES = ("core", "item-search")
 #: Ports of all servers so far. GDAL caches files by address: a repeated port would serve old ones.
 PORTS: set[int] = set()
+#: Responses of S3, whose codes and messages GDAL reports instead of the status.
+S3_ERROR = '<?xml version="1.0"?><Error><Code>{}</Code><Message>{}</Message></Error>'
+S3_ERRORS = {
+    403: ("AccessDenied", "Access Denied"),
+    404: ("NoSuchKey", "The specified key does not exist."),
+    503: ("SlowDown", "Please reduce your request rate."),
+}
 
 
 class StacServer:
@@ -26,9 +33,12 @@ class StacServer:
     `faults` lists the responses of the next searches: a status code, `"malformed"`, `"reset"`,
     `"slow"` or `"endless"` (a page that links to itself). `broken` maps a part of a file's name to
     the response of each request for such a file: a status code, `"reset"`, `"truncated"`,
-    `"slow"`; or a list of those, one per request, until it is empty. With `signed`, files are in a
-    simulated blob storage, for which this server is the proxy. They require a token from `/token`,
-    with a stated lifetime of `lifetime` seconds, which is valid until `expire` is called.
+    `"corrupt"`, `"page"` (HTML) or `"slow"`; or a list of those, one per request, until it is
+    empty. With `spares_headers`, only requests for pixels fail.
+
+    With `signed`, files are in a simulated blob storage, for which this server is the proxy. They
+    require a token from `/token`, with a stated lifetime of `lifetime` seconds, which is valid
+    until `expire` is called.
     """
 
     def __init__(self, folder: Path, page=4, signed=False, lifetime=3600, items=None):
@@ -38,6 +48,7 @@ class StacServer:
         self.lifetime = lifetime
         self.faults: list = []
         self.broken: dict = {}
+        self.spares_headers = False
         self.searches = self.bytes = self.refused = self.tokens = self.expired = 0
         self.requested: list[str] = []
         self.headers: list = []
@@ -179,7 +190,9 @@ class Handler(BaseHTTPRequestHandler):
 
     def fail(self, fault) -> bool:
         """End the request with a status code, a closed connection or a wait, if `fault` is one."""
-        if isinstance(fault, int):
+        if fault in S3_ERRORS and self.path.split("/")[1] in self.server_of.buckets:
+            self.send(fault, S3_ERROR.format(*S3_ERRORS[fault]).encode(), {})
+        elif isinstance(fault, int):
             self.reply({"description": "not now"}, fault, {"Retry-After": "0"})
         elif fault == "reset":
             self.close_connection = True
@@ -211,12 +224,13 @@ class Handler(BaseHTTPRequestHandler):
         if server.signed and not fresh(query, server.expired):
             server.refused += 1
             return self.reply({"code": "AuthenticationFailed"}, 403)
-        fault = server.fault_of(name)
-        if self.fail(fault):
-            return None
+        is_header = self.headers.get("Range", "bytes=0-").startswith("bytes=0-")
+        fault = None if is_header and server.spares_headers else server.fault_of(name)
         path = server.folder / name
-        if not path.is_file():
-            return self.reply({"code": "NotFound"}, 404)
+        if self.fail(fault if path.is_file() else 404):
+            return None
+        if fault == "page":
+            return self.send(200, b"<html>Please log in</html>", {"Content-Type": "text/html"})
         data, headers, status = path.read_bytes(), {"Accept-Ranges": "bytes"}, 200
         if wanted := re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", "")):
             start, end = int(wanted[1]), min(int(wanted[2] or len(data)), len(data) - 1)
@@ -224,6 +238,8 @@ class Handler(BaseHTTPRequestHandler):
             data, status = data[start : end + 1], 206
         if self.command == "GET":
             server.bytes += len(data)
+        if fault == "corrupt":
+            data = data[::-1]
         if fault == "truncated":  # fewer bytes than announced
             self.close_connection = True
             self.send_response(status)

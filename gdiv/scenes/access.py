@@ -1,17 +1,49 @@
-"""Access to remote files: the settings of a bucket, and the signature of a link."""
+"""Request the pixels of a remote file, with the settings of its bucket or with a signature.
 
+A failed request raises an UnreachableError. Only a file that the server lacks, or that arrives
+damaged in every attempt while the server answers, raises a DamageError.
+"""
+
+import re
+import threading
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
+from functools import cache
 from multiprocessing.pool import ThreadPool
+from typing import Any
 from urllib.parse import urlparse, urlsplit
 
-from gdiv.base.errors import UnreachableError, requires
-from gdiv.base.files import redacted
+import rasterio
+import requests
+from odc.geo.geobox import GeoBox
+from rasterio.env import get_gdal_config
+
+from gdiv.base.errors import InputError, SceneError, UnreachableError, requires
+from gdiv.base.files import redacted, short_message
 from gdiv.catalog import Bucket, load_catalog
+from gdiv.pixels.arrays import Image
+from gdiv.scenes import downloads
+from gdiv.scenes.load import File, read_numbers
+from gdiv.scenes.placing import make_grid
+from gdiv.scenes.rasters import DamageError, gdal_name, gdal_options, open_raster
+
+#: Seconds before each attempt. GDAL repeats a refused request itself, but not a cut one.
+PAUSES = (0, 1, 2)
+
+#: Bytes that GDAL reads to open a file.
+HEADER = 2**14
+
+#: GDAL's words for a missing file, and for bytes that have arrived but are no image.
+MISSING = re.compile(r"response code: (404|410)|key does not exist")
+DAMAGED = re.compile(r"not recognized as|TIFFReadDirectory|got [1-9]\d* bytes|decod", re.I)
 
 #: End of the hosts whose links need a signature, and the seconds after which the wait for it ends.
 AZURE = ".blob.core.windows.net"
 PATIENCE = 60.0
 
 KEYS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+BILLED = f"AWS bills you for the transfer: to agree, set AWS_REQUEST_PAYER=requester, {KEYS}"
 
 
 def find_bucket(link: str) -> Bucket | None:
@@ -49,9 +81,16 @@ def describe_access(link: str, bucket: Bucket | None) -> str:
             "under buckets in your catalog"
         )
     if bucket.access == "requester-pays":
-        return f"AWS bills you for its bucket: to agree, set AWS_REQUEST_PAYER=requester, {KEYS}"
+        return BILLED
     host = urlsplit(bucket.endpoint).hostname if bucket.endpoint else "AWS"
     return f"its bucket needs S3 keys of {host}: set {KEYS}"
+
+
+def require_consent(buckets: Iterable[Bucket | None]) -> None:
+    """Raise a SceneError if a bucket bills its reader, unless the user has agreed to that."""
+    is_billed = any(bucket and bucket.access == "requester-pays" for bucket in buckets)
+    if is_billed and not get_gdal_config("AWS_REQUEST_PAYER"):
+        raise SceneError(f"the scenes were not read, since {BILLED}; or choose another --source")
 
 
 def sign_link(link: str) -> str:
@@ -75,3 +114,92 @@ def sign_link(link: str) -> str:
             f"Planetary Computer did not sign the links of the scenes: {reason}; check the "
             f"network and repeat the command, which then resumes, or choose another source"
         ) from None
+
+
+def request_numbers(file: File, grid: GeoBox) -> Image:
+    """Read the numbers of a remote file on a grid, in several attempts."""
+    options = gdal_options(file["link"]) | bucket_options(file["bucket"])
+    refusal = ""
+    with _connection(file), rasterio.Env(**options):
+        for pause in PAUSES:
+            time.sleep(pause)
+            link = sign_link(file["link"]) if file["is_signed"] else file["link"]
+            try:
+                with open_raster(link) as header:  # which refuses formats that name other files
+                    stored = make_grid(header.shape, header.crs, header.transform, "its file")
+                    return compute_numbers({**file, "link": link, "grid": stored}, grid, options)
+            except (OSError, RuntimeError, InputError) as error:
+                causes = list_causes(error)
+
+            _forget(link)
+            reason, words = short_message(causes[-1]), " ".join(map(str, causes))
+            if MISSING.search(words):
+                raise DamageError(f"{file['id']} could not be read ({reason})")
+            if downloads.is_url(link):
+                refusal = _probe(link) or refusal
+            elif not (DAMAGED.search(words) or isinstance(causes[0], InputError)):
+                refusal = reason
+
+    if not refusal:
+        raise DamageError(f"{file['id']} could not be read ({reason})")
+    remedy = describe_access(file["link"], file["bucket"]) or "check the network"
+    raise UnreachableError(
+        f"{file['id']} could not be read ({refusal}); {remedy}, and repeat the command, which then "
+        "resumes"
+    )
+
+
+def compute_numbers(file: File, grid: GeoBox, options: Mapping[str, str]) -> Image:
+    """Read the numbers of a file on a grid in this thread, with some settings of GDAL."""
+    lazy = read_numbers([file], grid, max(grid.shape), options)
+    numbers: Image = lazy.compute(scheduler="synchronous", optimize_graph=False)[0]
+    return numbers
+
+
+def list_causes(error: BaseException) -> list[BaseException]:
+    """List an error of stackstac and its causes; a lack of memory is raised again."""
+    causes = [error]
+    while cause := causes[-1].__cause__:
+        if "Memory" in type(cause).__name__:  # of NumPy or of GDAL
+            raise MemoryError from None
+        causes.append(cause)
+    return causes
+
+
+def _probe(url: str) -> str:
+    """Give the reason why a server sends no pixels of a file; empty if it answers for the file.
+
+    GDAL reports a refused request for pixels in the same words as a file that ends too early.
+    """
+    after_header = {"Range": f"bytes={HEADER}-{2 * HEADER}"}
+    try:
+        response = requests.get(url, headers=after_header, stream=True, timeout=downloads.TIMEOUT)
+    except requests.RequestException as error:
+        return short_message(error)
+    response.close()
+    if response.status_code in (*downloads.MISSING, requests.codes.range_not_satisfiable):
+        return ""
+    if not response.ok:
+        return f"HTTP {response.status_code}"
+    is_page = response.headers.get("Content-Type", "").startswith("text/html")
+    return "the response is a web page" if is_page else ""
+
+
+def _forget(link: str) -> None:
+    """Make GDAL drop its copy of a file, which may hold a cut response, by closing the file."""
+    once = {"GDAL_HTTP_MAX_RETRY": "0", "GDAL_HTTP_TIMEOUT": "5"}
+    with suppress(OSError), rasterio.Env(CPL_VSIL_CURL_NON_CACHED="/vsi", **once):
+        rasterio.open(gdal_name(link), driver="GTiff").close()
+
+
+def _connection(file: File) -> AbstractContextManager[Any]:
+    """Wait until the account of a bucket allows this process another request."""
+    bucket = file["bucket"]
+    if not (bucket and bucket.connections):
+        return nullcontext()
+    return _slots(urlsplit(file["link"]).netloc, bucket.connections)
+
+
+@cache
+def _slots(_bucket: str, connections: int) -> threading.Semaphore:
+    return threading.Semaphore(connections)

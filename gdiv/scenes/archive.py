@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pystac
-from urllib3 import Retry
 
 from gdiv.base.errors import (
     FixableError,
@@ -24,8 +23,10 @@ from gdiv.base.errors import (
 )
 from gdiv.base.files import redacted, short_message
 from gdiv.catalog import Glacier, Source, load_catalog
+from gdiv.scenes import downloads
 from gdiv.scenes.grid import box_polygon, grid_crs
 from gdiv.scenes.item_files import make_links_absolute, read_collection
+from gdiv.scenes.item_tables import refuse_link
 from gdiv.scenes.placing import metric_grid
 from gdiv.scenes.rasters import is_remote, list_layers
 from gdiv.scenes.stac_items import (
@@ -36,23 +37,10 @@ from gdiv.scenes.stac_items import (
     read_box,
     read_id,
     read_time,
-    refuse_link,
 )
 
 if TYPE_CHECKING:
     from pystac_client import Client
-
-#: Further attempts of a request, after 0, 2, 4 and 8 seconds or as the service asks.
-RETRY = Retry(
-    total=4,
-    backoff_factor=1,
-    backoff_max=30,
-    status_forcelist=(429, 500, 502, 503, 504),
-    allowed_methods=None,
-)
-
-#: Seconds without a response after which an attempt is abandoned.
-TIMEOUT = 30.0
 
 #: Items per page of a response.
 PAGE_SIZE = 100
@@ -129,8 +117,10 @@ def suggest_sources(years: list[int], tried: Source | None = None) -> str:
 
 
 def _unreachable(location: str, error: Exception) -> UnreachableError:
+    status = getattr(error, "status_code", None)  # the text of such an error is a whole page
+    reason = f"HTTP {status}" if status else short_message(error)
     return UnreachableError(
-        f"{redacted(location)} cannot be reached, or could not be read ({short_message(error)}); "
+        f"{redacted(location)} cannot be reached, or could not be read ({reason}); "
         "check the network and repeat the command, or choose another --source"
     )
 
@@ -223,7 +213,8 @@ def _prepare(item: Item, source: Source) -> Item:
         if source.kind == "file" and source.signing != "none" and is_remote(link):
             link = link.partition("?")[0]  # each file is signed again when it is opened
         for wrong, right in source.relink.items():
-            link = right + link.removeprefix(wrong) if link.startswith(wrong) else link
+            if link.startswith(wrong):
+                link = right + link.removeprefix(wrong)
         if link:
             item["assets"][name]["href"] = link
     if source.kind == "file":
@@ -266,10 +257,11 @@ def _with_unique_ids(items: list[Item]) -> list[Item]:
     for item in items:
         name = read_id(item)
         if name and counts[name] > 1:
-            time = _day_of(item) and f"{read_time(item):%Y%m%dT%H%M%S}"
+            time = f"{read_time(item):%Y%m%dT%H%M%S}" if _day_of(item) else ""
             name = "-".join(str(part) for part in (name, item.get("collection"), time) if part)
         taken[name] += 1
-        name += f"--{taken[name]}" if name and taken[name] > 1 else ""
+        if name and taken[name] > 1:
+            name = f"{name}--{taken[name]}"
         renamed.append(item | {"id": name} if name else item)
     return renamed
 
@@ -281,8 +273,9 @@ def open_service(url: str) -> "Client":
     from pystac_client.exceptions import APIError
     from pystac_client.stac_api_io import StacApiIO
 
+    transport = StacApiIO(max_retries=downloads.make_retry())
     try:
-        return Client.open(url, stac_io=StacApiIO(max_retries=RETRY), timeout=TIMEOUT)
+        return Client.open(url, stac_io=transport, timeout=downloads.TIMEOUT)
     except APIError as error:
         raise _unreachable(url, error) from None
 

@@ -135,6 +135,13 @@ def grid_of_items(items: list[Item], asset: str, glacier: Glacier) -> GeoBox:
     return grid
 
 
+def find_corner(items: list[Item], asset: str, grid: GeoBox) -> tuple[float, float] | None:
+    """Find the corner of the westernmost scene in the CRS of a grid, where its blocks begin."""
+    stated = (read_grid(item, asset) for item in items)
+    corners = [(each.affine.c, each.affine.f) for each in stated if each and each.crs == grid.crs]
+    return min(corners, default=None)
+
+
 def _list_grids(items: list[Item], asset: str, epsg: int | None) -> list[tuple[Item, GeoBox]]:
     """List the items with square, north-up pixels; only those in one projection, if any is."""
     grids = [(item, read_grid(item, asset)) for item in items]

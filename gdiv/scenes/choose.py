@@ -23,9 +23,10 @@ from gdiv.catalog import Glacier, Source
 from gdiv.scenes.by_place import COARSEST, FINEST
 from gdiv.scenes.clouds import are_overcast
 from gdiv.scenes.grid import box_polygon
+from gdiv.scenes.item_tables import describe_items
 from gdiv.scenes.passes import find_passes
 from gdiv.scenes.placing import describe_difference, metric_grid
-from gdiv.scenes.stac_items import Item, describe_items
+from gdiv.scenes.stac_items import Item
 
 #: Scenes of a season, which bound the memory. Sentinel-2 passes the Alps up to 56 times in one,
 #: often above cloud, but the Arctic several times a day. A preview has fewer.
@@ -70,6 +71,12 @@ def most_scenes_of(source: Source) -> int:
     return MAX_SCENES if source.kind == "stac" else np.iinfo(np.int32).max
 
 
+def list_tiles(scene: Any) -> list[str]:
+    """List the identifiers of the items of a row of the table; a stored one has NaN for none."""
+    has_parts = pd.notna(scene.parts) and scene.parts != ""
+    return [scene.id, *(str(scene.parts).split(SEPARATOR) if has_parts else [])]
+
+
 def list_scenes(
     items: list[Item], source: Source, glacier: Glacier, grid: GeoBox
 ) -> tuple[pd.DataFrame, pd.DataFrame]:
@@ -79,9 +86,6 @@ def list_scenes(
     scenes = described.reindex(columns=[*COLUMNS, *further])
     scenes = scenes.fillna({name: "" for name, kind in COLUMNS.items() if kind is str})
     scenes = scenes.astype(COLUMNS)
-    is_repeated = scenes.id.duplicated() & (scenes.reason == "")
-    scenes.loc[is_repeated, "reason"] = "has the id of an earlier scene"
-    files = files.drop_duplicates(["id", "band"]) if len(files) else files
 
     sound = scenes[scenes.reason == ""]
     if len(sound):

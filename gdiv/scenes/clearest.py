@@ -26,11 +26,10 @@ from gdiv.base.parallel import load_in_task
 from gdiv.catalog import Glacier, Source
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.archive import suggest_sources
-from gdiv.scenes.archive_stack import ArchiveStack, open_scenes, select_files
+from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.choose import most_scenes_of
-from gdiv.scenes.clouds import BARE, SNOW, UNKNOWN, WATER, read_views
 from gdiv.scenes.pairs import list_possible_pairs
-from gdiv.scenes.stac_items import Item, describe_items, is_synthetic
+from gdiv.scenes.stac_items import Item
 
 #: Least clear part of the glacier, and largest part of the ground beside it under snow.
 MIN_CLEAR, MAX_SNOW = 0.7, 0.5
@@ -233,78 +232,6 @@ def _smooth(image: Image, sigma: float) -> Image:
     total = ndimage.gaussian_filter(np.where(valid, image, 0), sigma)
     weight = ndimage.gaussian_filter(valid.astype(np.float32), sigma)
     return np.divide(total, weight, out=np.full_like(total, np.nan), where=valid)
-
-
-def load_cube(items: list[Item], scenes: pd.DataFrame, source: Source, grid: GeoBox) -> xr.Dataset:
-    """Load the usable scenes as a lazy cube; no pixel is read until it is computed or saved.
-
-    Parameters
-    ----------
-    items : list of dict
-        STAC items, as from `gdiv.find_items`.
-    scenes : pandas.DataFrame
-        Scene table from `gdiv.judge_scenes`. Scenes with the verdict "use" are loaded.
-    source : gdiv.catalog.Source
-        Archive of the scenes.
-    grid : odc.geo.geobox.GeoBox
-        Grid of the study.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``reflectance`` (float32), ``snow`` and ``water`` (bool) with dimensions ``(scene, y, x)``.
-        Reflectance is NaN where data are missing or cloudy; ``snow`` marks snow or bare ice in
-        the mask; ``snow`` and ``water`` are False if the source has no mask. The coordinate
-        ``scene`` contains the identifiers, so that ``cube.sel(scene=id)`` selects an image. Each
-        scene has ``time``, ``season_year``, ``orbit`` and ``offset`` (reflectance); ``x`` and ``y``
-        are pixel centres; ``map_scale``, for real scenes, is the scale of the projection.
-    """
-    used = scenes[scenes.verdict == "use"]
-    return select_clear(load_bands(items, used, source, grid, [source.image]))
-
-
-def load_bands(
-    items: list[Item], scenes: pd.DataFrame, source: Source, grid: GeoBox, bands: Sequence[str]
-) -> xr.Dataset:
-    """Open some assets of some rows of the table of scenes lazily, with their clouds.
-
-    If they lack one of the `bands`, the cube has the band that is matched.
-    """
-    files = select_files(describe_items(items, source)[1], scenes)
-    present = [band for band in bands if band in set(files.band)]
-    bands = present if len(present) == len(bands) else [source.image]
-    cube = open_scenes(files, scenes, bands, grid, source, is_synthetic(items))
-    return cube.assign_coords(offset=("scene", scenes.offset.to_numpy(float)))
-
-
-def select_clear(cube: xr.Dataset) -> xr.Dataset:
-    """Make the cube of the paper's recipe from the first band of one with classifications.
-
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        Scenes whose clouds have not been hidden.
-
-    Returns
-    -------
-    xarray.Dataset
-        As from `gdiv.load_cube`, lazily.
-    """
-    image = cube.reflectance.isel(band=0, drop=True)
-    classes = read_views(cube)
-    views = xr.where(image.notnull(), BARE if classes is None else xr.DataArray(classes), UNKNOWN)
-    layers = {
-        "reflectance": (image.where(views >= BARE), f"surface reflectance, {cube.band.item(0)}"),
-        "snow": (views == SNOW, "snow or bare ice in the scene's mask"),
-        "water": (views == WATER, "water in the scene's mask"),
-    }
-    named = {
-        key: each.assign_attrs(units="1", long_name=name) for key, (each, name) in layers.items()
-    }
-    attributes = {key: cube.attrs[key] for key in ("spacing", "source")}
-    return xr.Dataset(named, attrs=attributes).drop_vars(
-        ["resolution", "baseline"], errors="ignore"
-    )
 
 
 def require_enough(table: pd.DataFrame, glacier: Glacier, years: list[int]) -> None:

@@ -8,8 +8,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.pixels.arrays import Image
-from gdiv.pixels.windows import shape_of
-from gdiv.scenes.fetch import Lattice, Square, open_numbers, read_square
+from gdiv.scenes.fetch import Lattice, Square, one_per_chunk, open_numbers, read_square
 from gdiv.scenes.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale, pixel_centres
 from gdiv.scenes.load import File
 from gdiv.scenes.passes import complete_orbits, join_tiles
@@ -32,11 +31,10 @@ def open_files(
 
     `scenes` has a row for each ``scene`` of the `files`; its columns become coordinates.
     """
-    images = xr.Variable.concat(
-        [_open_band(files, scenes, band, lattice) for band in bands], "band"
-    )
-    layers = {"reflectance": images.transpose("scene", "band", "y", "x")}
-    layers["reflectance"].attrs = {"units": "1"}
+    images = [_open_band(files, scenes, band, lattice) for band in bands]
+    reflectance = xr.Variable.concat(images, "band").transpose("scene", "band", "y", "x")
+    reflectance.attrs = {"units": "1"}
+    layers = {"reflectance": reflectance}
     for kind in CLASSES.keys() & set(files.band):
         layers[kind] = _open_band(files, scenes, kind, lattice)
 
@@ -55,9 +53,8 @@ def _open_band(
     own = files[(files.band == band) & files.scene.isin(scenes.index)]
     tiles = xr.Variable(("scene", "y", "x"), open_numbers(own.to_dict("records"), lattice))
     if band not in CLASSES:
-        scale, offset = (
-            xr.Variable("scene", own[key].to_numpy(np.float32)) for key in ("scale", "offset")
-        )
+        scale = xr.Variable("scene", own.scale.to_numpy(np.float32))
+        offset = xr.Variable("scene", own.offset.to_numpy(np.float32))
         tiles = tiles * scale + offset
     positions = own.groupby("scene").indices
     return join_tiles(tiles, (positions.get(scene, []) for scene in scenes.index))
@@ -95,19 +92,19 @@ def is_too_dark(reflectance: Image) -> bool:
     return bool(valid.size and np.percentile(valid, DARK_PERCENTILE) < TOO_DARK)
 
 
-def correct_offsets(cube: xr.Dataset, is_stated: Any, lattice: Lattice) -> xr.Dataset:
-    """Apply `is_too_dark` lazily to the scenes whose offset `is_stated`, in the largest square."""
-    if not is_stated.any():
+def correct_offsets(cube: xr.Dataset, tiles: list[list[File]], lattice: Lattice) -> xr.Dataset:
+    """Apply `is_too_dark` lazily, given the tiles of each scene whose offset is still in doubt."""
+    if not any(tiles):
         return cube
-    window = max(map(lattice.window, lattice.squares), key=lambda each: np.prod(shape_of(each)))
-    is_dark = xr.apply_ufunc(
-        is_too_dark,
-        cube.reflectance.variable[:, 0, *window],
-        input_core_dims=[["y", "x"]],
-        vectorize=True,
-        dask="parallelized",
-        output_dtypes=[bool],
-        dask_gufunc_kwargs={"allow_rechunk": True},
-    )
-    excess = (is_dark & xr.Variable("scene", is_stated)) * np.float32(OFFSET)
-    return cube.assign(reflectance=(cube.reflectance - excess).assign_attrs(units="1"))
+    meta = np.empty(0, np.float32)
+    excess = one_per_chunk(tiles).map_blocks(_find_excess, lattice=lattice, meta=meta)
+    reflectance = cube.reflectance - xr.Variable("scene", excess)
+    return cube.assign(reflectance=reflectance.assign_attrs(units="1"))
+
+
+def _find_excess(chunk: Any, lattice: Lattice) -> Image:
+    (tiles,) = chunk
+    if not tiles:
+        return np.zeros(1, np.float32)
+    samples = [thin_out(read_tiles(tiles, lattice, square), lattice) for square in lattice.squares]
+    return np.array([OFFSET if is_too_dark(np.concatenate(samples)) else 0], np.float32)

@@ -31,7 +31,7 @@ Content = TypeVar("Content")
 #: Seconds without a response after which a request is abandoned.
 TIMEOUT = 30
 #: Repetitions of a failed request, and the factor of their pauses, which double, seconds.
-RETRIES = 3
+RETRIES = 4
 BACKOFF = 1.0
 #: Responses of a busy server, and of one that does not have a file.
 BUSY = (408, 429, 500, 502, 503, 504)
@@ -52,13 +52,23 @@ class StatusError(OSError):
         self.status = status
 
 
+def make_retry() -> Retry:
+    """Describe how failed requests are repeated; a POST too, since it only ever searches."""
+    return Retry(
+        RETRIES,
+        backoff_factor=BACKOFF,
+        status_forcelist=BUSY,
+        allowed_methods=None,
+        raise_on_status=False,
+    )
+
+
 def open_session() -> requests.Session:
     """Open a session that repeats failed requests; it follows the user's proxy and certificates."""
-    retry = Retry(RETRIES, backoff_factor=BACKOFF, status_forcelist=BUSY, raise_on_status=False)
     session = requests.Session()
     session.headers["User-Agent"] = f"gdiv/{__version__}"
     for scheme in ("http://", "https://"):
-        session.mount(scheme, HTTPAdapter(max_retries=retry))
+        session.mount(scheme, HTTPAdapter(max_retries=make_retry()))
     return session
 
 

@@ -1,18 +1,13 @@
-"""Describe STAC items from any archive as a table of scenes and a table of files.
+"""Read the fields of STAC items from any archive.
 
-Archives name fields differently, omit them, set them to null or write numbers as text. A faulty
-item gets a reason and never ends a run.
+Archives name fields differently, omit them, set them to null or write numbers as text.
 """
 
-import os
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from datetime import UTC, date, datetime, timedelta
-from functools import cache
-from pathlib import Path
+from datetime import UTC, datetime, timedelta
 from typing import Annotated, Any
-from urllib.parse import urlsplit
 
 import numpy as np
 import pandas as pd
@@ -21,16 +16,9 @@ import shapely
 from affine import Affine
 from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
-from pydantic import AliasChoices, BaseModel, Field, FiniteFloat, StrictBool, ValidationError
+from pydantic import AliasChoices, BaseModel, Field, FiniteFloat, StrictBool
 
-from gdiv.base.errors import InputError
-from gdiv.base.files import redacted
-from gdiv.catalog import Glacier, Source
-from gdiv.catalog.models import LOOPBACK
-from gdiv.scenes.access import find_bucket
 from gdiv.scenes.grid import Box, box_polygon, utm_half
-from gdiv.scenes.rasters import DamageError, Layer, is_remote, list_layers, stored_file
-from gdiv.scenes.sensors import OFFSET, OFFSET_BASELINE, orbit_in_name, parse_baseline
 
 Item = dict[str, Any]
 
@@ -46,15 +34,6 @@ NOTICE = "Synthetic data: rendered by gdiv, not satellite imagery."
 
 #: Attributes that mark datasets and products of synthetic scenes.
 MARKS = {"synthetic": "true", "description": NOTICE}
-
-#: Environment variable that allows a local ItemCollection to link to files outside its folder.
-TRUST = "GDIV_TRUST_LINKS"
-
-#: Tile of Sentinel-2 or HLS, in a field or in the name of a product.
-TILE = re.compile(r"(?:^(?:MGRS-|T)?|[_.]T)(\d{1,2}[A-Z]{3})(?:[_.]|$)")
-
-#: Date of the failure that left gaps in the scenes of Landsat 7.
-LANDSAT_7_FAILURE = date(2003, 5, 31)
 
 #: Shape of a file whose item states only where it begins.
 UNKNOWN_SHAPE = (2**15, 2**15)
@@ -174,9 +153,8 @@ def read_grid(item: Item, name: str) -> GeoBox | None:
         transform = position.transform and Affine(*position.transform[:6])
         if not transform and position.shape:  # as in Copernicus Data Space
             left, bottom, right, top = position.bbox
-            transform = Affine(
-                (right - left) / shape[1], 0, left, 0, (bottom - top) / shape[0], top
-            )
+            width, height = (right - left) / shape[1], (top - bottom) / shape[0]
+            transform = Affine(width, 0, left, 0, -height, top)
         if asset and transform and not transform.is_degenerate:
             return GeoBox(shape, transform, _read_crs(position, transform, read_box(item)))
     return None
@@ -203,179 +181,3 @@ def read_scaling(asset: dict[str, Any]) -> tuple[float | None, float | None]:
     fields = {key.removeprefix("raster:"): value for key, value in (asset | band).items()}
     scale, offset = (pd.to_numeric(str(fields.get(key)), "coerce") for key in ("scale", "offset"))
     return float(scale) if scale > 0 else None, float(offset) if np.isfinite(offset) else None
-
-
-def refuse_link(link: str, source: Source) -> str:
-    """Give the reason not to follow the link of an asset; empty if there is none."""
-    if is_remote(link) and redacted(link) != link:
-        return (
-            "its link contains a query or a password, which may be a credential and is not stored; "
-            "set the signing of the source instead"
-        )
-    if link.startswith("/vsi"):
-        return "its link names a GDAL file system; use a file or a URL"
-    if source.kind == "stac" or is_remote(link):
-        address = urlsplit(link)
-        if address.scheme not in ("http", "https", "s3"):
-            return "its link is not one of http, https or s3; a service cannot name local files"
-        is_here = address.scheme != "s3" and address.hostname in LOOPBACK
-        return "its link points to this machine" if is_here and source.is_remote else ""
-    if Path(link).exists() and not Path(link).is_file():
-        return "its link does not name a regular file"
-    folder, file = (Path(os.path.abspath(each)) for each in (str(source.path), link))  # noqa: PTH100
-    if file.is_relative_to(folder.parent) or os.environ.get(TRUST):
-        return ""
-    return (
-        f"its link points outside the folder of its ItemCollection; if you trust it, set {TRUST}=1"
-    )
-
-
-def describe_items(
-    items: Sequence[Item], source: Source, glacier: Glacier | None = None
-) -> tuple[pd.DataFrame, pd.DataFrame]:
-    """Make a table with one row for each item, and the table of files of `gdiv.scenes.load`.
-
-    An item that cannot be used has a ``reason``, and no files.
-    """
-    required = [source.image]
-    # If some scenes have a mask, scenes without one would pass with undetected clouds.
-    if source.mask and any(read_asset(item, source.mask) for item in items):
-        required.append(source.mask)
-    open_header = cache(lambda path: list_layers(str(path), "its file"))
-    scenes, files = [], []
-    for item in items:
-        scene: dict[str, Any] = {"id": read_id(item), "reason": ""}
-        try:
-            scene |= _describe_scene(item, source, glacier)
-            scene["reason"] = _find_fault(item, scene, required, source, glacier)
-            if not scene["reason"]:
-                files += _describe_files(item, scene, required, source, open_header)
-        except ValidationError as error:
-            fault = error.errors()[0]
-            scene["reason"] = f"could not be parsed: its {fault['loc'][0]} is {fault['input']!r}"
-        except DamageError as error:
-            scene["reason"] = f"could not be read ({error})"
-        except InputError as error:
-            scene["reason"] = str(error)
-        except (ValueError, TypeError) as error:
-            scene["reason"] = f"could not be parsed: {error}"
-        scenes.append(scene)
-    return pd.DataFrame(scenes), pd.DataFrame(files)
-
-
-def _describe_scene(item: Item, source: Source, glacier: Glacier | None) -> dict[str, Any]:
-    if not read_id(item):
-        raise ValueError("it has no id")
-    time = read_time(item)
-    stated = dictionary(item.get("properties"))
-    properties = Properties(**stated)
-    product = properties.product or read_id(item)
-    baseline = parse_baseline(properties.baseline or product)
-    tile = TILE.search(properties.tile.upper()) or TILE.search(product)
-    offset, offset_reason = _choose_offset(item, properties, baseline, source)
-    return {
-        "date": time,
-        "season_year": glacier and glacier.season.year_of(time.date()),
-        "orbit": properties.orbit or orbit_in_name(product, time) or None,
-        "tile": tile[1].zfill(5) if tile else "",
-        "platform": properties.platform,
-        "baseline": "" if np.isnan(baseline) else f"{baseline:05.2f}",
-        "cloud_cover": properties.cloud_cover,
-        "sun_azimuth": properties.sun_azimuth,
-        "sun_elevation": np.fmax(properties.sun_elevation, 90 - properties.sun_zenith),
-        "stated_offset": offset,
-        "offset_reason": offset_reason,
-        "footprint": read_footprint(item),
-        "filled_from": stated.get(FILLED, ""),
-    }
-
-
-def _choose_offset(
-    item: Item, properties: Properties, baseline: float, source: Source
-) -> tuple[float, str]:
-    """Choose the reflectance to add after scaling by the rule of the source, with the reason."""
-    asset = read_asset(item, source.image)
-    stated = read_scaling(asset)[1]
-    if asset.get(OWN_SCALE) and stated is not None:
-        return stated, "the asset's raster:bands"
-    if not isinstance(source.offset, str):
-        return source.offset, "fixed by the source"
-    # Earth Search keeps the offset in raster:bands after removing it from the pixels.
-    if source.offset != "baseline" and properties.is_offset_removed:
-        return 0.0, "removed, according to earthsearch:boa_offset_applied"
-    if source.offset == "raster" and stated is not None:
-        return stated, "the asset's raster:bands"
-    named = "unknown" if np.isnan(baseline) else f"{baseline:05.2f}"
-    return OFFSET if baseline >= OFFSET_BASELINE else 0.0, f"baseline {named}"
-
-
-def _find_fault(
-    item: Item, scene: dict[str, Any], required: list[str], source: Source, glacier: Glacier | None
-) -> str:
-    if missing := [name for name in required if not read_asset(item, name)]:
-        return f"asset {', '.join(missing)} is missing"
-    if scene["footprint"] is None:
-        return "has no location: neither geometry nor bbox"
-    if glacier and glacier.tile and scene["tile"] not in ("", glacier.tile):
-        return f"is tile {scene['tile']}, the study's is {glacier.tile}"
-    is_landsat_7 = re.fullmatch(r"landsat.?7", scene["platform"], re.I)
-    if is_landsat_7 and scene["date"].date() >= LANDSAT_7_FAILURE:
-        return "is from Landsat 7, whose scenes have had gaps since 2003"
-    assets = filter(None, (read_asset(item, name) for name in (*required, *source.colour.values())))
-    if reason := next(filter(None, (refuse_link(each["href"], source) for each in assets)), ""):
-        return reason
-    return "lies outside the season" if glacier and scene["season_year"] is None else ""
-
-
-def _describe_files(
-    item: Item,
-    scene: dict[str, Any],
-    required: list[str],
-    source: Source,
-    open_header: Callable[[Path], list[Layer]],
-) -> list[dict[str, Any]]:
-    """One row for each asset; a colour that cannot be read is left out."""
-    rows = []
-    for name in dict.fromkeys([*required, *source.colour.values()]):
-        if not (asset := read_asset(item, name)):
-            continue
-        link, number = asset["href"], int(asset.get("gdiv:band", 1))
-        try:
-            is_local = not is_remote(link)
-            layer = _find_layer(link, number, open_header) if is_local else None
-        except InputError:
-            if name in required:
-                raise
-            continue
-        is_classes = name == source.mask
-        nodata = np.nan if is_classes else float(asset.get("gdiv:nodata") or source.nodata or "nan")
-        rows.append(
-            {
-                "id": scene["id"],
-                "time": scene["date"],
-                "band": source.mask_kind if is_classes else name,
-                "link": layer.link if layer else link,
-                "number": number,
-                "grid": layer.grid if layer else read_grid(item, name),
-                "nodata": nodata,
-                "scale": (asset.get(OWN_SCALE) and read_scaling(asset)[0]) or source.scale,
-                "offset": scene["stated_offset"],
-                "is_signed": source.signing != "none",
-                "bucket": find_bucket(link),
-                # Archives give a new link, or at least a new time, to a scene that they change.
-                "version": str(asset.get("file:checksum") or item["properties"].get("updated")),
-            }
-        )
-    return rows
-
-
-def _find_layer(link: str, number: int, open_header: Callable[[Path], list[Layer]]) -> Layer:
-    """Find a band in a local file; items may lack its position, or state that before a crop."""
-    stored = stored_file(Path(link))
-    is_variable = stored.suffix.lower() in (".nc", ".nc4")
-    layers = open_header(stored if is_variable else Path(link))
-    own = [each for each in layers if each.link == link] or layers
-    layer = next((each for each in own if each.number == number), None)
-    if layer is None or layer.fault:
-        raise InputError(f"its file {layer.fault if layer else f'has no band {number}'}")
-    return layer

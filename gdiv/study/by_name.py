@@ -29,7 +29,7 @@ from gdiv.study.stored.replaced import Replaced
 from gdiv.velocity.periods import is_stack
 
 #: Attributes of a cube that its velocity keeps.
-PROVENANCE = ("glacier_name", "rgi_id", "outline", "scenes", "scenes", "preview")
+PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")
 
 
 def velocity_of_glacier(
@@ -200,7 +200,7 @@ def provenance_of(cube: xr.Dataset) -> dict[str, str]:
 
 def describe_cube(cube: xr.Dataset) -> Context:
     """Collect the facts of a cube from `open_glacier` for its report."""
-    credits = [f"{kind.title()}: {cube.attrs[kind]}" for kind in ("scenes", "outline")]
+    credits = [f"{kind.title()}: {cube.attrs[kind]}" for kind in ("imagery", "outline")]
     left_out = [(name, reason) for name, reason in json.loads(cube.attrs["left_out"])]
     return Context(name=cube.attrs["title"], left_out=left_out, credits=credits)
 

@@ -213,9 +213,8 @@ def _search(
     try:
         items = find_items(source, entry, entry.years.spanned)
         grid = grid_around(glacier.outline, items, source.image, int(entry.crs), 2 if quick else 1)
-        ice = draw_masks(
-            glacier.outline, grid, middle_of_years(entry.years.seasons), 0
-        ).glacier.values
+        when = middle_of_years(entry.years.seasons)
+        ice = draw_masks(glacier.outline, grid, when, 0).glacier.values
         scenes = ArchiveStack(items, source, entry, grid, ice, preview=quick)
         scenes.require_two_dates()
         return scenes

@@ -16,7 +16,7 @@ from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.cube import read_tiles
 from gdiv.scenes.grid import grid_crs
 from gdiv.scenes.sensors import CLASSES
-from gdiv.scenes.stac_items import OWN_SCALE
+from gdiv.scenes.stac_items import OWN_SCALE, Item, read_id
 
 #: Fields of an asset that state the meaning of its numbers.
 SCALING = ("raster:bands", "raster:scale", "raster:offset", "bands", OWN_SCALE)
@@ -26,14 +26,15 @@ def copy_scenes(scenes: ArchiveStack, path: Path) -> Source:
     """Write the used scenes beside a file of their items, and return it as a source."""
     path.parent.mkdir(exist_ok=True)
     by_scene = scenes.files.assign(scale=1, offset=0).groupby("scene", sort=False)
-    items = [_copy_scene(scenes, str(name), files, path.parent) for name, files in by_scene]
+    by_id = {read_id(item): item for item in scenes.items}
+    items = [_copy_scene(scenes, by_id[str(name)], files, path.parent) for name, files in by_scene]
     write_json(path, {"type": "FeatureCollection", "features": items})
     local = {"kind": "file", "path": str(path), "url": None, "signing": "none"}
     return scenes.source.model_copy(update=local)
 
 
-def _copy_scene(scenes: ArchiveStack, name: str, files: pd.DataFrame, folder: Path) -> Any:
-    grid, lattice, item = scenes.grid, scenes.lattice, scenes.items[name]
+def _copy_scene(scenes: ArchiveStack, item: Item, files: pd.DataFrame, folder: Path) -> Item:
+    grid, lattice, name = scenes.grid, scenes.lattice, read_id(item)
     keys = {band: band for band in scenes.bands}
     if scenes.is_classified:
         keys[scenes.source.mask_kind] = str(scenes.source.mask)
@@ -47,9 +48,8 @@ def _copy_scene(scenes: ArchiveStack, name: str, files: pd.DataFrame, folder: Pa
             numbers[lattice.window(square)] = read_tiles(tiles, lattice, square)
         write_layer(_as_stored(numbers, band), grid, file)
         stated = item["assets"][key]
-        assets[key] = {"href": file.name} | {
-            each: stated[each] for each in SCALING if each in stated
-        }
+        scaling = {each: stated[each] for each in SCALING if each in stated}
+        assets[key] = {"href": file.name} | scaling
 
     properties = {key: each for key, each in item["properties"].items() if key[:5] != "proj:"}
     properties |= {
@@ -67,9 +67,9 @@ def _as_stored(numbers: Any, band: str) -> Any:
     """Give a classification the form of its product: whole numbers, or Planet's bands."""
     if band == "udm2":
         return np.array([numbers == each for each in CLASSES[band].ground], np.uint8)
-    return (
-        np.nan_to_num(numbers, nan=CLASSES[band].void).astype("u2") if band in CLASSES else numbers
-    )
+    if band in CLASSES:
+        return np.nan_to_num(numbers, nan=CLASSES[band].void).astype(np.uint16)
+    return numbers
 
 
 def write_layer(values: Any, grid: GeoBox, path: Path) -> None:

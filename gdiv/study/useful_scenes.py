@@ -11,12 +11,16 @@ from scipy import ndimage
 from gdiv.base.errors import counted
 from gdiv.catalog import Source
 from gdiv.pixels.arrays import Mask
-from gdiv.scenes.archive_stack import choose_bands, open_scenes, select_files
-from gdiv.scenes.clearest import select_clear
+from gdiv.scenes.archive_cube import (
+    choose_bands,
+    divide_grid,
+    find_files,
+    open_scenes,
+    select_clear,
+)
 from gdiv.scenes.clouds import hide_clouds, with_masks
 from gdiv.scenes.fetch import RIM
 from gdiv.scenes.sensors import CLASSES
-from gdiv.scenes.stac_items import describe_items
 from gdiv.study.study import Study
 
 #: Variable with the archive's classification, beside the numbers of the bands.
@@ -37,8 +41,8 @@ def select_useful(study: Study) -> tuple[pd.DataFrame, pd.DataFrame]:
         Rows of the table of scenes, and one row for each of their tiles and bands.
     """
     scenes = study.open("scenes").dropna(subset="offset")
-    scenes = scenes[~scenes.reason.str.startswith("duplicate")]
-    return scenes, select_files(describe_items(study.open("items"), study.source)[1], scenes)
+    scenes = scenes[~scenes.reason.str.startswith("duplicate")]  # earlier releases have read them
+    return scenes, find_files(study.open("items"), scenes, study.source)
 
 
 def load_useful(study: Study, scenes: pd.DataFrame, files: pd.DataFrame, ice: Mask) -> xr.Dataset:
@@ -58,14 +62,14 @@ def load_useful(study: Study, scenes: pd.DataFrame, files: pd.DataFrame, ice: Ma
     xarray.Dataset
         The digital numbers of each band, and any ``classes``, as ``(scene, y, x)``.
     """
-    source, offsets = study.source, files.scene.map(scenes.set_index("id").offset)
-    files = files.assign(
-        scale=files.scale / source.scale, offset=(files.offset - offsets) / source.scale
-    )
+    # With these scales, the cube has numbers on the source's scale instead of reflectance.
+    source, items = study.source, study.open("items")
+    own_offset = files.offset - files.scene.map(scenes.set_index("id").offset)
+    files = files.assign(scale=files.scale / source.scale, offset=own_offset / source.scale)
     bands = choose_bands(files, source)
-    cube = open_scenes(files, scenes, bands, study.grid, source, study.synthetic)
+    lattice = divide_grid(items, files, source, study.grid)
+    cube = open_scenes(items, files, scenes, bands, source, lattice)
     cube = cube.assign_coords(
-        offset=("scene", scenes.offset.to_numpy(float)),
         paired=("scene", (scenes.verdict == "use").to_numpy()),
         useful=("scene", np.ones(len(scenes), bool)),
     )

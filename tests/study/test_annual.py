@@ -20,8 +20,8 @@ from gdiv import paper
 from gdiv.base.errors import StudyError
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.joint_network import set_by_hand
+from gdiv.scenes.archive_cube import select_clear
 from gdiv.scenes.best_pairs import choose_best_sets
-from gdiv.scenes.clearest import select_clear
 from gdiv.scenes.folder_items import write_items
 from gdiv.study import story
 from gdiv.study.annual import score_stack, solve_labels, solve_stack, stack_product

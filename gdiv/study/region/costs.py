@@ -3,7 +3,7 @@
 import math
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import shapely
@@ -11,11 +11,10 @@ import shapely
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError, UnreachableError
 from gdiv.catalog import Profile, load_catalog
-from gdiv.scenes.archive_stack import ArchiveStack
-from gdiv.scenes.choose import SEPARATOR
+from gdiv.scenes.choose import list_tiles
 from gdiv.scenes.fetch import BAND_BYTES
 from gdiv.scenes.grid import box_polygon, study_grid
-from gdiv.scenes.stac_items import read_box
+from gdiv.scenes.stac_items import Item, read_box, read_id
 from gdiv.stack.pairing import choose_pairs
 from gdiv.study.costs import Cost, estimate_stack
 from gdiv.study.opening import resolve_study
@@ -88,7 +87,9 @@ def _estimate_member(group: Group, key: str) -> Estimate:
     except FixableError as error:
         return Estimate(pixels, reason=str(error))
     shape = outline.to_crs(4326).union_all()
-    used = stack.used[[_covers(stack, scene, shape) for scene in stack.used.itertuples()]]
+    covering = {read_id(item) for item in stack.items if _covers(item, shape)}
+    is_shown = [not covering.isdisjoint(list_tiles(scene)) for scene in stack.used.itertuples()]
+    used = stack.used[is_shown]
     used = used.groupby("season_year").head(group.max_scenes)
     if used.date.dt.date.nunique() < 2:
         return Estimate(pixels, reason=ONE_DATE)
@@ -99,7 +100,6 @@ def _estimate_member(group: Group, key: str) -> Estimate:
     return Estimate(pixels, cost._replace(pairs=len(choose_pairs(years)), read=read * share))
 
 
-def _covers(stack: ArchiveStack, scene: Any, shape: shapely.Geometry) -> bool:
-    tiles = filter(None, [scene.id, *scene.parts.split(SEPARATOR)])
-    boxes = (read_box(stack.items[tile]) for tile in tiles)
-    return any(box is None or box_polygon(box).intersects(shape) for box in boxes)
+def _covers(item: Item, shape: shapely.Geometry) -> bool:
+    box = read_box(item)
+    return box is None or bool(box_polygon(box).intersects(shape))

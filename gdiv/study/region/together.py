@@ -12,8 +12,8 @@ import xarray as xr
 from gdiv.base.errors import SceneError, listed
 from gdiv.base.parallel import load_in_task
 from gdiv.pixels.windows import within
+from gdiv.scenes.archive_cube import select_clear
 from gdiv.scenes.archive_stack import NO_ICE
-from gdiv.scenes.clearest import select_clear
 from gdiv.scenes.clouds import with_masks
 from gdiv.scenes.masks import make_masks
 from gdiv.scenes.own_cube import standardise_cube

@@ -34,8 +34,8 @@ from gdiv.twin.acquisitions import VERSION as TWIN_VERSION
 #: by themselves.
 VERSIONS = {
     "00": "1",
-    "01": f"2.{TWIN_VERSION}",
-    "02": "3",
+    "01": f"3.{TWIN_VERSION}",
+    "02": "4",
     "03": "10",
     "04": "8",
     "05": "12",

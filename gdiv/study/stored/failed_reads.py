@@ -8,7 +8,7 @@ import numpy.typing as npt
 import pandas as pd
 
 from gdiv.base.errors import SceneError, listed
-from gdiv.scenes.archive_stack import MAX_UNREADABLE
+from gdiv.scenes.archive_stack import MAX_UNREADABLE, UNREADABLE
 from gdiv.scenes.stac_items import read_id
 
 #: Key of such scenes in the record of a result's inputs.
@@ -33,13 +33,13 @@ def mark_unreadable(table: pd.DataFrame, stored: npt.ArrayLike) -> pd.DataFrame:
     lost = (table.verdict == "use") & ~table.id.isin([str(name) for name in np.asarray(stored)])
     return table.assign(
         verdict=table.verdict.mask(lost, "drop"),
-        reason=table.reason.mask(lost, "could not be read in full"),
+        reason=table.reason.mask(lost, f"{UNREADABLE} in full"),
     )
 
 
 def select_unread(scenes: pd.DataFrame) -> pd.DataFrame:
     """Select the rows of the scenes that could not be read."""
-    return scenes[scenes.reason.fillna("").str.startswith("could not be read")]
+    return scenes[scenes.reason.fillna("").str.startswith(UNREADABLE)]
 
 
 def find_unread(items: list[dict[str, Any]], scenes: pd.DataFrame, asset: str) -> list[str]:

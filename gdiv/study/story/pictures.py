@@ -14,7 +14,7 @@ from gdiv.base.escaping import escape_figure
 from gdiv.catalog import Source
 from gdiv.figures.method_names import method_label
 from gdiv.figures.rows import plot_scene_row, plot_speed_row
-from gdiv.scenes.clearest import load_bands
+from gdiv.scenes.archive_cube import load_bands
 from gdiv.scenes.rasters import DamageError
 from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
@@ -87,9 +87,8 @@ def show_verdicts(study: Study, source: Source) -> None:
         for scene in group.iloc[spread].itertuples():
             reason = f"{scene.clear:.0%} clear" if verdict == "use" else scene.reason
             brief = escape_figure(re.split(r"[;:]| \(", reason)[0])
-            pictures[f"{str(scene.date)[:10]}\n{verdict}: {brief}"] = images.sel(
-                scene=scene.id
-            ).load()
+            title = f"{str(scene.date)[:10]}\n{verdict}: {brief}"
+            pictures[title] = images.sel(scene=scene.id).load()
     study.figure("verdicts", plot_scene_row(pictures))
 
 
