@@ -1,5 +1,7 @@
 """Synthetic scenes of a texture with a known motion, rendered exactly on any grid."""
 
+from functools import cache
+
 import geopandas as gpd
 import numpy as np
 import pyproj
@@ -7,23 +9,23 @@ import rasterio
 import shapely
 import xarray as xr
 from affine import Affine
-from gdiv.scenes.files import reprojection
-from gdiv.scenes.local import folder_items
-from gdiv.scenes.local.folder import describe_files
-from gdiv.scenes.stac import archive, assets
-from gdiv.scenes.stac.items import RESAMPLED
 from odc.geo.geobox import GeoBox
 from places import file_source
 from rasters import write_geotiff
 
+import gdiv
 from gdiv.catalog import Glacier
 from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.clearest import load_bands
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.scenes.item_files import adapt_to_items
 from gdiv.study.own_glacier import describe_glacier
 
 LEFT, TOP = 339000.0, 5087000.0
 GRID = GeoBox((96, 96), Affine(10, 0, LEFT, 0, -10, TOP), "EPSG:32632")
 DATES = ("2020-08-03", "2021-08-03")
+DAYS = ("20200803", "20210803")
 #: Displacement between the dates, metres east and north.
 MOTION = (33.0, -17.0)
 ICE = gpd.GeoDataFrame(geometry=[shapely.box(*GRID[30:60, 30:60].boundingbox)], crs=32632)
@@ -31,6 +33,11 @@ ICE = gpd.GeoDataFrame(geometry=[shapely.box(*GRID[30:60, 30:60].boundingbox)], 
 
 def render(grid=GRID, moved=False):
     """Render waves of 60 to 250 m as 16-bit numbers."""
+    return _render(grid, moved).copy()
+
+
+@cache
+def _render(grid, moved):
     rows, columns = np.indices(grid.shape.yx)
     x, y = grid.affine @ (columns + 0.5, rows + 0.5)
     x, y = pyproj.Transformer.from_crs(str(grid.crs), 32632, always_xy=True).transform(x, y)
@@ -61,16 +68,27 @@ def cube(y="y", x="x"):
     return xr.DataArray(numbers, coords, ("time", y, x), attrs={"crs": "EPSG:32632"})
 
 
-def study_images(folder, band="", role="image", grid=None):
-    """Read the scenes of a folder as a study does; return their items, source and pixels."""
-    scenes = describe_files(folder, band)
-    path = folder_items.write_items(folder, scenes)
+def describe(folder, band=""):
+    """List the scenes of a folder as ``gdiv items`` does."""
+    return describe_scenes(Folder(folder), band)
+
+
+def open_folder(folder, **options):
+    """Open a folder as a stack of the usual ice."""
+    return gdiv.open_stack(folder, outline=ICE, **options)
+
+
+def study_images(folder, band="", grid=None):
+    """Open all scenes of a folder as a study does, through their items."""
+    scenes = describe(folder, band)
+    path = write_items(folder, scenes)
     source = adapt_to_items(file_source(path), path)
     ICE.to_file(folder / "ice.geojson")
     glacier = Glacier(**describe_glacier(scenes, folder / "ice.geojson", "test", 100), outline="a")
-    items = archive.find_items(source, glacier, glacier.years.seasons)
+    items = gdiv.find_items(source, glacier, glacier.years.seasons)
     grid = grid or grid_of_items(items, "image", glacier)
-    for item in items:
-        position = reprojection.locate_pixels(item, "image")
-        item[RESAMPLED] = bool(reprojection.describe_difference(*position, grid))
-    return items, source, assets.load_asset(items, source, role, grid).compute()
+    masks = gdiv.make_masks(ICE, grid)
+    table = gdiv.judge_scenes(
+        items, source, glacier, grid, masks.glacier.values, masks.stable.values
+    )
+    return load_bands(items, table, source, grid, [source.image]).isel(band=0)

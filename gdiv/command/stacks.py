@@ -18,6 +18,7 @@ from gdiv.scenes.folder import OTHER_BAND, Folder
 from gdiv.scenes.folder_items import format_fates
 from gdiv.scenes.folder_stack import open_folder
 from gdiv.scenes.grid import grid_crs, with_crs
+from gdiv.scenes.listing import LEFT_OUT
 from gdiv.stack.summary import format_stack
 from gdiv.study.by_name import (
     describe_cube,
@@ -37,8 +38,6 @@ from gdiv.velocity.derived.field import Field
 #: File with the verdict on each scene of an archive, and its columns.
 SCENES = "scenes_used.csv"
 COLUMNS = ["id", "date", "season_year", "orbit", "baseline", "clear", "verdict", "reason"]
-#: Beginning of the fate of a file that could have been a scene.
-LEFT_OUT = "left out: "
 
 
 def solve_folder(arguments: argparse.Namespace) -> None:

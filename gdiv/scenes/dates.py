@@ -5,6 +5,7 @@ import unicodedata
 from collections.abc import Iterable
 from contextlib import suppress
 from datetime import date, datetime, time, timedelta
+from functools import lru_cache
 
 import numpy as np
 import pandas as pd
@@ -123,6 +124,7 @@ def day_comes_first(values: Iterable[object]) -> bool | None:
     return orders.pop() if len(orders) == 1 else None
 
 
+@lru_cache(2**14)
 def date_in_name(text: str) -> pd.Timestamp | None:
     """Find the time of acquisition in the name of a file, folder or band; None if it has no date.
 

@@ -59,12 +59,9 @@ PARTLY_MASKED = (
 
 def describe_scenes(folder: Folder, band: str = "") -> pd.DataFrame:
     """Make the rows of one band, each with the row of its ``classes``, or None."""
-    files = folder.find(band)
-    folder.use(files)
-    masks = folder.find_classes(files).set_index("image").to_dict("index")
-    files = files.assign(classes=[masks.get(row) for row in files.index])
-    # A scene would pass with all its clouds without the mask that it has.
-    return files.drop([row for row, mask in masks.items() if pd.isna(mask["band"])])
+    scenes = folder.add_classes(folder.use(folder.search(band)))
+    folder.report_damage(scenes)
+    return scenes
 
 
 def write_items(folder: Path, scenes: pd.DataFrame, aligned: bool = False) -> Path:
@@ -161,16 +158,14 @@ def format_files(scenes: pd.DataFrame) -> str:
             "date (UTC)": f"{scene.time:%Y-%m-%d %H:%M}",
             "orbit": str(scene.orbit or "unknown"),
             "band": f"{scene.number} {scene.description}".strip(),
-            "type": scene.kind,
+            "type": scene.dtype,
             "frame": "none" if pd.isna(scene.nodata) else f"{scene.nodata:g}",
             "reflectance": f"{scene.scale:g} * value {scene.offset:+g}".removesuffix(" +0"),
             "pixel (m)": f"{scene.resolution:g}",
             "projection": crs_name(scene.metric),
             "cloud mask": "yes" if scene.classes else "no",
         }
-        for name, (_, scene) in zip(
-            _shorten(scenes), scenes.rename(columns={"dtype": "kind"}).iterrows(), strict=True
-        )
+        for name, scene in zip(_shorten(scenes), scenes.itertuples(), strict=True)
     ]
     lines = [pd.DataFrame(rows).to_string(index=False)]
     if not scenes.orbit.all():

@@ -3,32 +3,39 @@
 import warnings
 from collections import Counter
 from collections.abc import Sequence
-from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import geopandas as gpd
 import numpy as np
 import pandas as pd
+import rasterio
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError, check_limit, counted, listed
 from gdiv.base.home import expanding_home
 from gdiv.base.parallel import in_parallel
-from gdiv.scenes.bands import GUESSED, ONLY
+from gdiv.scenes.bands import GUESSED, ONLY, Row, group_by
 from gdiv.scenes.clouds import hide_clouds, with_masks
 from gdiv.scenes.companions import find_companion
-from gdiv.scenes.cube import has_stated_offset, is_too_dark, open_files, read_tiles, thin_out
+from gdiv.scenes.cube import has_stated_offset, is_too_dark, open_files
 from gdiv.scenes.elevation import TERRAIN_FILE, open_elevation
-from gdiv.scenes.fetch import Lattice, make_lattice
-from gdiv.scenes.folder import Folder
-from gdiv.scenes.listing import DAMAGED, read_date
-from gdiv.scenes.load import File
+from gdiv.scenes.fetch import make_lattice
+from gdiv.scenes.folder import Folder, Search
+from gdiv.scenes.listing import DAMAGED
 from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
 from gdiv.scenes.outlines import read_area
 from gdiv.scenes.passes import are_newest, find_passes
-from gdiv.scenes.placing import SIMILAR, cover, describe_difference, spanning_grid
-from gdiv.scenes.rasters import SYNTHETIC_MARK, DamageError
+from gdiv.scenes.placing import (
+    KERNEL,
+    SIMILAR,
+    cover,
+    crop_to_box,
+    describe_difference,
+    spanning_grid,
+)
+from gdiv.scenes.rasters import SYNTHETIC_MARK, DamageError, Layer, check_pixels, reporting_damage
 from gdiv.scenes.sensors import CLASSES, FURTHER_BANDS
 
 #: Size of the pixels above which a finer panchromatic band takes the place of all others, m.
@@ -37,6 +44,9 @@ FINEST_PAN = 10
 #: Largest factor by which the most common pixels are enlarged to match finer ones. It admits
 #: Landsat beside Sentinel-2 (3) and Sentinel-2 beside Planet (3.3), but no aerial images.
 MAX_ENLARGEMENT = 4
+
+#: Cache of GDAL while files are checked, bytes; by default it would keep a whole file.
+CHECK_CACHE = 64 * 2**20
 
 
 @expanding_home
@@ -104,8 +114,7 @@ def open_folder(
     """Open a folder as `open_stack` does; it then has the fate of each file."""
     # 1. Describe the files.
     names = bands.split(",") if isinstance(bands, str) else map(str, bands)
-    files = _find_bands(folder, [name.strip() for name in names if name.strip()])
-    images = files[files.band == files.band.iloc[0]]
+    images, *others = _find_bands(folder, [name.strip() for name in names if name.strip()])
 
     # 2. Choose the grid, and draw the masks.
     outline = find_companion(folder.root, "outline.geojson") if outline is None else outline
@@ -115,8 +124,7 @@ def open_folder(
     when = images.time.iloc[len(images) // 2]
     whole = spanning_grid(_choose_pixels(images), set(images.metric))
     ice = read_area(outline, "outline", whole, when)
-    box = ice.total_bounds + SURROUNDINGS * np.array([-1, -1, 1, 1])
-    grid = whole[cover(whole, GeoBox.from_bbox(tuple(box), whole.crs, shape=(8, 8), tight=True))]
+    grid = crop_to_box(whole, ice.total_bounds, SURROUNDINGS)
     pixels = grid.width * grid.height
     check_limit("pixels", pixels, "the outline with its surroundings")
     check_limit("pixels times scenes", pixels * len(set(find_passes(images))), "the stack")
@@ -127,69 +135,63 @@ def open_folder(
         masks["elevation"] = (("y", "x"), open_elevation(model, grid))
 
     # 3. Read each file once as a check, and join the tiles of each acquisition.
-    lattice = make_lattice(files, grid)
-    files = _check_files(folder, files, lattice)
-    cube = _open_passes(files, lattice)
-    return with_masks(hide_clouds(cube), masks)
+    files = _check_files(folder, folder.add_classes(images), others, grid)
+    return with_masks(hide_clouds(_open_passes(files, grid)), masks)
 
 
-def _find_bands(folder: Folder, names: list[str]) -> pd.DataFrame:
-    """Make the table of the named bands, or of the default ones, and of the classifications."""
-    tables = {name: folder.find(name) for name in names} or _find_default_bands(folder)
-    first = next(iter(tables.values()))
-    for table in tables.values():
-        folder.use(table)
-    lost = (name for name, fate in folder.fates.items() if " has no band " in fate)
-    days = {day.date() for name in lost if (day := read_date(Path(name)))} - set(first.time.dt.date)
-    if days:
-        missing = f"{counted(len(days), 'date')} without the band {next(iter(tables))}"
-        warnings.warn(f"left out {missing}: {listed(sorted(days))}", stacklevel=5)
-    classes = folder.find_classes(first)
-    # A scene would pass with all its clouds without the mask that it has.
-    first = first.drop(classes.image[classes.band.isna()])
-    layers = [
-        table.assign(band=name) for name, table in (tables | {next(iter(tables)): first}).items()
-    ]
-    layers[0]["image"] = layers[0].index
-    classes = classes.dropna(subset="band")
-    return pd.concat([*layers, *[classes] * bool(len(classes))], ignore_index=True)
-
-
-def _find_default_bands(folder: Folder) -> dict[str, pd.DataFrame]:
-    """Find a finer panchromatic band, or else near infrared and the bands on the same pixels."""
-    first = folder.find()
-    fates, damage = dict(folder.fates), dict(folder.damage)
-
-    def try_band(name: str) -> pd.DataFrame:
-        with suppress(InputError):
-            return folder.find(name)
-        return first[:0]
-
-    pan = try_band("pan") if first.resolution.min() > FINEST_PAN else first[:0]
-    if set(pan.time) >= set(first.time) and pan.resolution.max() < first.resolution.min():
-        folder.fates = fates
-        return {"pan": pan}
-
-    tables = {_name_band(first.iloc[0]): first}
-    places = set(zip(first.time, first.metric, strict=True))
-    taken = set(zip(first.link, first.number, strict=True))
-    for name in FURTHER_BANDS:
-        folder.damage = dict(damage)
-        own = try_band(name)
-        own = own.loc[[place in places for place in zip(own.time, own.metric, strict=True)]]
-        is_complete = len(own) + len(folder.damage) - len(damage) >= len(first)
-        if len(own) and is_complete and taken.isdisjoint(zip(own.link, own.number, strict=True)):
-            tables[own.description.iloc[0] or name] = own
-            damage = folder.damage
-    folder.fates = fates | {name: folder.fates[name] for name in damage}
-    folder.damage = damage
+def _find_bands(folder: Folder, names: list[str]) -> list[pd.DataFrame]:
+    """Make the table of each named band, or of the default ones; the first decides the scenes."""
+    searches = {name: folder.search(name) for name in names} or _search_default_bands(folder)
+    tables = [folder.use(search).assign(band=name) for name, search in searches.items()]
+    for name in names:
+        if days := searches[name].days_without:
+            dates = f"{counted(len(days), 'date')}: {listed(sorted(days))}"
+            warnings.warn(f"no file has the band {name} on {dates}", stacklevel=5)
     return tables
 
 
-def _name_band(file: pd.Series) -> str:
-    if file.description or file["rank"] < ONLY:
-        return str(file.description or "nir")
-    return f"band {file.number}" if file["rank"] == GUESSED and file.number > 1 else "first"
+def _search_default_bands(folder: Folder) -> dict[str, Search]:
+    """Find a finer panchromatic band, or else near infrared and the bands on the same pixels."""
+    first = folder.search()
+    if first.faults or not first.rows:
+        return {"": first}  # its use raises the error
+    finest = min(row["resolution"] for row in first.rows)
+    if finest > FINEST_PAN:
+        pan = folder.search("pan")
+        times = {row["time"] for row in pan.rows if row["resolution"] < finest}
+        if not pan.faults and times >= {row["time"] for row in first.rows}:
+            return {"pan": pan}
+
+    searches = {_name_band(first.rows[0]): first}
+    for name in FURTHER_BANDS:
+        if further := _on_same_pixels(folder.search(name), first):
+            searches[further.rows[0]["description"] or name] = further
+    return searches
+
+
+def _on_same_pixels(further: Search, first: Search) -> Search | None:
+    """Select the files of a further band that lie on those of the first; None unless all have one.
+
+    A damaged file counts as present, so that it costs only its own scene that band.
+    """
+    places = {(row["time"], row["metric"]) for row in first.rows}
+    layers = {row["layer"] for row in first.rows}
+    rows = [row for row in further.rows if (row["time"], row["metric"]) in places]
+    damaged = {
+        name: fate
+        for name, fate in further.fates.items()
+        if fate.endswith(DAMAGED) and name not in first.fates
+    }
+    is_complete = len(rows) + len(damaged) >= len(first.rows)
+    is_another = all(row["layer"] not in layers for row in rows)
+    is_usable = rows and is_complete and is_another and not further.faults
+    return Search(rows, damaged) if is_usable else None
+
+
+def _name_band(row: Row) -> str:
+    if row["description"] or row["rank"] < ONLY:
+        return str(row["description"] or "nir")
+    return f"band {row['number']}" if row["rank"] == GUESSED and row["number"] > 1 else "first"
 
 
 def _choose_pixels(images: pd.DataFrame) -> GeoBox:
@@ -202,46 +204,71 @@ def _choose_pixels(images: pd.DataFrame) -> GeoBox:
     return Counter(images.metric).most_common(1)[0][0]
 
 
-def _check_files(folder: Folder, files: pd.DataFrame, lattice: Lattice) -> pd.DataFrame:
-    """Leave out the damaged files, and remove an offset that the pixels do not have."""
+def _check_files(
+    folder: Folder, images: pd.DataFrame, others: list[pd.DataFrame], grid: GeoBox
+) -> pd.DataFrame:
+    """Join all tables without the damaged files, and without the offsets that the pixels lack."""
+    rows = [row for table in (images, *others) for row in table.to_dict("records")]
+    rows += list(images.classes.dropna())
+    dark_layers: set[Layer] = set()
+    with rasterio.Env(GDAL_CACHEMAX=CHECK_CACHE):
+        by_file = group_by(rows, lambda row: row["link"])
+        for found in in_parallel(partial(_check_file, folder, grid), by_file):
+            dark_layers.update(found)
 
-    def check(file: File) -> bool | DamageError:
-        try:
-            parts = (read_tiles([file], lattice, square) for square in lattice.squares)
-            return is_too_dark(np.concatenate([thin_out(part, lattice) for part in parts]))
-        except DamageError as error:
-            return error
+    damage = folder.damage
+    # A scene would pass with all its clouds without the classification that it has.
+    is_unmasked = [bool(row and row["file"] in damage) for row in images.classes]
+    images = images[~(images.file.isin(damage) | np.array(is_unmasked, bool))]
+    folder.report_damage(images)
+    classes = pd.DataFrame(list(images.classes.dropna()))
+    tables = [images, *(table[~table.file.isin(damage)] for table in others), classes]
+    files = pd.concat([table for table in tables if len(table)], ignore_index=True)
 
-    results = pd.Series(in_parallel(check, files.to_dict("records")), files.index, object)
-    is_damaged = results.map(lambda each: isinstance(each, DamageError)).astype(bool)
-    for name, error in zip(files.id[is_damaged], results[is_damaged], strict=True):
-        folder.damage[name] = str(error)
-        folder.fates[name] = f"left out: {error}{DAMAGED}"
-    is_lost = files.id.isin(folder.damage) | files.image.isin(files.image[is_damaged].dropna())
-    is_first = files.band == files.band.iloc[0]
-    folder.require_two_dates(files[is_first & ~is_lost])
-    folder.warn_of_damage()
-
-    dark_times = files.time[is_first & ~is_damaged & results.astype(bool)]
+    dark_times = images.time[[layer in dark_layers for layer in images.layer]]
     is_removed = has_stated_offset(files) & files.time.isin(dark_times)
-    return files.assign(offset=files.offset.mask(is_removed, 0))[~is_lost]
+    return files.assign(offset=files.offset.mask(is_removed, 0))
 
 
-def _open_passes(files: pd.DataFrame, lattice: Lattice) -> xr.Dataset:
+def _check_file(folder: Folder, grid: GeoBox, rows: list[Row]) -> list[Layer]:
+    """Read the bands of one file on a grid; note any damage, or list those that are too dark."""
+    name, link, stored = (rows[0][key] for key in ("file", "link", "grid"))
+    try:
+        with reporting_damage(name):
+            window = cover(stored, grid, KERNEL)
+            samples = check_pixels(link, [row["number"] for row in rows], window)
+    except DamageError as error:
+        folder.note_damage(name, error)
+        return []
+    return [
+        row["layer"]
+        for row, numbers in zip(rows, samples, strict=True)
+        if row["offset"] and is_too_dark(numbers[numbers > 0] * row["scale"] + row["offset"])
+    ]
+
+
+def _open_passes(files: pd.DataFrame, grid: GeoBox) -> xr.Dataset:
     """Open the acquisitions that have the first band, each in its newest version."""
-    bands = [band for band in dict.fromkeys(files.band) if band not in CLASSES]
     files = files.assign(scene=find_passes(files))
-    files = files[files.groupby(["scene", "band"]).baseline.transform(are_newest).astype(bool)]
-    images = files[files.band == bands[0]]
+    files = files[are_newest(files.baseline, [files.scene, files.band])]
+    images = files[files.band == files.band.iloc[0]]
+    files = files[files.scene.isin(images.scene)]
+    bands = [band for band in dict.fromkeys(files.band) if band not in CLASSES]
     facts = {"time": "last", "orbit": "last", "baseline": "last", "resolution": "max"}
-    cube = open_files(files, images.groupby("scene").agg(facts), bands, lattice)
+    cube = open_files(files, images.groupby("scene").agg(facts), bands, make_lattice(files, grid))
+    if resampled := _describe_resampling(images, grid):
+        cube.attrs["resampled"] = resampled
+    if images.is_synthetic.any():
+        cube.attrs[SYNTHETIC_MARK] = "true"
+    return cube
 
-    size, reasons = lattice.grid.affine.a, Counter[str]()
-    for grid, resolution in zip(images.grid, images.resolution, strict=True):
-        if reason := describe_difference(grid, lattice.grid):
+
+def _describe_resampling(images: pd.DataFrame, grid: GeoBox) -> str:
+    """Count the images that are resampled, by their reason; empty if there are none."""
+    size = grid.affine.a
+    reasons = Counter[str]()
+    for stored, resolution in zip(images.grid, images.resolution, strict=True):
+        if reason := describe_difference(stored, grid):
             is_coarser = resolution > SIMILAR * size
             reasons[f"{reason}, interpolated to {size:g} m" if is_coarser else reason] += 1
-    if reasons:
-        counts = (f"{counted(count, 'scene')} ({reason})" for reason, count in reasons.items())
-        cube.attrs["resampled"] = "; ".join(counts)
-    return cube.assign_attrs({SYNTHETIC_MARK: "true"} if images.is_synthetic.any() else {})
+    return "; ".join(f"{counted(count, 'scene')} ({reason})" for reason, count in reasons.items())

@@ -7,16 +7,19 @@ import zipfile
 import zlib
 from collections.abc import Iterator
 from contextlib import suppress
+from datetime import date
 from pathlib import Path, PurePosixPath
+from typing import NamedTuple
 
 import pandas as pd
 
 from gdiv.base.errors import InputError
+from gdiv.scenes.bands import group_by
 from gdiv.scenes.companions import SCENE_LIST, find_companion
 from gdiv.scenes.dates import date_in_name, plain_text
 from gdiv.scenes.elevation import TERRAIN_FILE
 from gdiv.scenes.rasters import DRIVERS, OWN_FILE, PICTURE, stored_file
-from gdiv.scenes.sensors import CLEANED, MASK_NAME, is_mask
+from gdiv.scenes.sensors import CLEANED, MASK_NAME, is_mask, rank_name
 from gdiv.scenes.tables import read_scene_list
 
 #: Endings of GeoTIFF, and of the JPEG 2000 of Sentinel-2 products.
@@ -39,13 +42,26 @@ RESULT = "velocity.zarr"
 #: Names of the small pictures that come with products.
 PREVIEW = re.compile(r"(?:^|[_.-])(thumb(nail)?|preview|quick.?look|browse|pvi)(?:[_.-]|$)", re.I)
 
-#: Fates of files that are no scenes, and the end of that of a damaged one.
+#: Band in a file name, and all that follows.
+BAND_AND_REST = re.compile(
+    r"(?:_sr)?[_.-](scl|qa_pixel|fmask|udm2|nir|red|green|blue|b\d{1,2}a?)(?:[_.-].*)?$", re.I
+)
+
+#: Fates of files that are no scenes, their usual beginning, and the end of that of a damaged file.
 MASK = "left out, because the name is that of a mask; rename it if it is a scene"
 OTHER_FILE = (
     "not read, unless an option names it; beside the scenes, a study reads dem.tif, NOTE.md and "
     "files named scenes, stakes, stable or unstable"
 )
+LEFT_OUT = "left out: "
 DAMAGED = "; download it again"
+
+
+class Listed(NamedTuple):
+    """The row of ``scenes.csv`` for one file."""
+
+    time: pd.Timestamp | None = None
+    orbit: int = 0
 
 
 def folder_of(source: Path) -> Path:
@@ -60,11 +76,18 @@ def list_files(source: Path) -> dict[Path, str]:
     fates |= {path: _name_fate(path, source) for path, fate in fates.items() if not fate}
 
     # A preview is a scene only if its day has no other image.
-    days = {path: (time := read_date(path)) and time.date() for path in fates if not fates[path]}
-    previews = [path for path in days if PREVIEW.search(path.stem)]
+    days = {path: _read_day(path) for path, fate in fates.items() if not fate}
+    previews = {path for path in days if PREVIEW.search(path.stem)}
     others = {days[path] for path in days.keys() - previews}
-    covered = (path for path in previews if days[path] in others or (others and not days[path]))
-    return fates | dict.fromkeys(covered, PICTURE)
+    for path in previews:
+        if others and days[path] in (None, *others):
+            fates[path] = PICTURE
+    return fates
+
+
+def _read_day(path: Path) -> date | None:
+    time = read_date(path)
+    return time.date() if time else None
 
 
 def _walk(folder: Path, visited: set[Path]) -> Iterator[tuple[Path, str]]:
@@ -92,7 +115,7 @@ def _unpack(file: Path) -> list[tuple[Path, str]]:
     try:
         names = [PurePosixPath(name.replace("\\", "/")) for name in _list_members(file)]
     except (OSError, zipfile.BadZipFile, tarfile.TarError, EOFError, zlib.error) as error:
-        reason = f"the archive is damaged or incomplete: {error}".splitlines()[0]
+        reason = f"it is a damaged or incomplete archive: {error}".splitlines()[0]
         return [(file, f"left out: {reason}{DAMAGED}")]
     members = [file / name for name in names if not name.is_absolute() and ".." not in name.parts]
     endings = (*DRIVERS, *ARCHIVES, *OTHER_ARCHIVES, *OTHER_RASTERS, *CONTAINERS)
@@ -141,52 +164,118 @@ def rank_form(path: Path) -> int:
     return is_cleaned + 2 * is_packed + 4 * (path.suffix.lower() not in SUFFIXES)
 
 
-def require_date(path: Path) -> pd.Timestamp | None:
-    """Read the date in the name of a file, or else of the nearest of its folders that has one.
+def narrow_to_band(paths: list[Path], folder: Path, band: str) -> list[Path]:
+    """Leave out the other bands of each acquisition by their names, without opening any file."""
 
-    A name that may mean several days raises an error. Until 2016, only the folder of a Sentinel-2
-    product had the date of acquisition.
-    """
-    products = [parent.stem for parent in path.parents if parent.suffix.upper() == ".SAFE"]
-    names = (*products, *reversed(path.with_suffix("").parts))
-    return next(filter(None, map(date_in_name, names)), None)
+    def acquisition(path: Path) -> tuple[object, int]:
+        # A name may consist of the band alone, such as B08.jp2.
+        scene = read_date(path) or (path.parent, BAND_AND_REST.sub("", f"_{path.stem}"))
+        return scene, rank_form(path)
+
+    chosen = []
+    for own in group_by(paths, acquisition):
+        names = {path: path.relative_to(folder).with_suffix("").as_posix() for path in own}
+        ranks = {
+            path: rank_name(name, band, f"{folder.name}/{name}") for path, name in names.items()
+        }
+        if named := [rank for rank in ranks.values() if rank is not None]:
+            chosen += [path for path in own if ranks[path] == min(named)]
+        else:  # snow is dark in the shortwave infrared, which some tools store apart
+            chosen += [path for path in own if band or "swir" not in path.stem.lower()] or own
+    return sorted(chosen)
+
+
+def scene_key(path: Path) -> str:
+    """Make the name that all bands of a scene share; that of the folder for a band alone."""
+    name = BAND_AND_REST.sub("", f"_{path.stem}")
+    if not read_date(Path(f"{name}.tif")) and (time := read_date(Path(path.name))):
+        return f"{name} {time}"  # the date follows the band
+    return name or str(path.parent)
+
+
+def find_mask(image: Path, masks: dict[str, list[Path]]) -> Path | None:
+    """Find the nearest mask with the `scene_key` of an image; of equally near ones, the first."""
+    # Planet's masks share only the beginning of the name with their scene.
+    beginnings = (f"_{image.stem[:end]}" for end in range(len(image.stem), 0, -1))
+    similar = (path for key in beginnings for path in masks.get(key, []))
+    found = masks.get(scene_key(image)) or [path for path in similar if "udm2" in path.name.lower()]
+    return max(found, key=lambda path: len(set(path.parents) & set(image.parents)), default=None)
 
 
 def read_date(path: Path) -> pd.Timestamp | None:
-    """Read the date of a file or of its Sentinel-2 product; None unless it is certain."""
-    products = [parent.name for parent in path.parents if parent.suffix.upper() == ".SAFE"]
+    """Read the date in the name of a file or of its Sentinel-2 product; None unless it is certain.
+
+    Until 2016, only the folder of a product had the date of acquisition.
+    """
+    products = [part[:-5] for part in path.parent.parts if part.upper().endswith(".SAFE")]
     with suppress(InputError):
-        return require_date(Path(*products[:1], path.name))
+        return _first_date([*products[-1:], path.stem])
     return None
 
 
-def match_scene_list(folder: Path, files: list[Path]) -> tuple[dict[Path, pd.Series], list[str]]:
-    """Find the row of ``scenes.csv`` for each of some files, and the cells that name none.
+def choose_time(
+    listed: pd.Timestamp | None, stated: pd.Timestamp | None, path: Path, top: Path | None = None
+) -> pd.Timestamp | None:
+    """Choose the time of a file: `listed` in ``scenes.csv``, `stated` in its header, or named.
+
+    The names of its folders below `top` count too. One that may mean several days raises an error.
+    """
+    named = read_date(path)
+    if listed is not None:
+        adds_time_of_day = named is not None and named.normalize() == listed
+        return named if adds_time_of_day else listed
+    folders = (path.relative_to(top) if top else path).parent.parts
+    return stated or named or _first_date([path.stem, *reversed(folders)])
+
+
+def _first_date(names: list[str]) -> pd.Timestamp | None:
+    return next(filter(None, map(date_in_name, names)), None)
+
+
+def match_scene_list(folder: Path, files: list[Path]) -> tuple[dict[Path, Listed], list[str]]:
+    """Find the row of ``scenes.csv`` for each of some files, and the cells that name no file.
 
     A cell may omit the suffix and the folder, or name the folder or archive of a product.
     """
     table_file = find_companion(folder, SCENE_LIST)
     if table_file is None:
         return {}, []
-    named: dict[str, list[Path]] = {}
+    by_name: dict[str, list[Path]] = {}
     for path in files:
         below = path.relative_to(folder)
         names = {below, below.with_suffix(""), Path(path.name), Path(path.stem), *below.parents}
         for name in names:
-            named.setdefault(plain_text(name.as_posix()), []).append(path)
+            by_name.setdefault(plain_text(name.as_posix()), []).append(path)
 
-    rows: dict[Path, pd.Series] = {}
-    unknown = []
-    for number, row in read_scene_list(table_file).iterrows():
-        cell = plain_text(row.file).rstrip("/")
-        exact = [path for path in named.get(cell, []) if path == folder / row.file]
-        by_name = named.get(cell.rpartition("/")[2], [])
-        found = exact or named.get(cell) or (by_name if len(by_name) == 1 else [])
-        unknown += [] if found else [row.file]
-        for path in found:
-            if not rows.setdefault(path, row)[["time", "orbit"]].equals(row[["time", "orbit"]]):
+    rows: dict[Path, Listed] = {}
+    missing = []
+    table = read_scene_list(table_file)
+    for number, cell, time, orbit in table[["file", "time", "orbit"]].itertuples():
+        row = Listed(None if pd.isna(time) else time, 0 if pd.isna(orbit) else int(orbit))
+        paths = _resolve_cell(cell, folder, by_name)
+        if paths is None:
+            missing.append(cell)
+        for path in paths or []:
+            if rows.setdefault(path, row) != row:
                 raise InputError(
                     f"{table_file.name}, row {number}: an earlier row lists {path.name} with other "
                     f"values; remove one"
                 )
-    return rows, unknown
+    return rows, missing
+
+
+def _resolve_cell(cell: str, folder: Path, by_name: dict[str, list[Path]]) -> list[Path] | None:
+    """Find the files that a cell names; None if it names none that exists.
+
+    The path may be that on another machine, so its first folders are dropped until it fits.
+    """
+    parts = cell.strip("/").split("/")
+    for start in range(len(parts)):
+        end = "/".join(parts[start:])
+        paths = by_name.get(plain_text(end), [])
+        if folder / end in paths:
+            return [folder / end]
+        is_certain = len(paths) == 1 or (paths and start == 0)
+        if is_certain or os.path.exists(folder / end):  # noqa: PTH110  (it may be no valid name)
+            return paths
+    return None

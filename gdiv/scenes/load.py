@@ -12,11 +12,13 @@ All sources describe their scenes in one *table of files*, with a row for each t
 ``grid``           position of the stored pixels
 ``nodata``         value without data; NaN to use the value or the mask of the file
 ``scale, offset``  reflectance is the number times the scale plus the offset
+``void``           optional: the only value without data, in place of zero and `FILL_VALUES`
 ``scene``          identifier that the tiles of one acquisition share
 =================  ==========================================================================
 
-stackstac reads one band of a file that has an EPSG code. Each row is therefore given to it as a
-short VRT of GDAL, which selects the band and states its position.
+stackstac reads one band of a file that has an EPSG code, and when it warps, its positions err by up
+to a tenth of a pixel. Each row is therefore given to it as a short VRT of GDAL, which selects the
+band and shows it on the grid.
 """
 
 from collections.abc import Mapping, Sequence
@@ -25,15 +27,14 @@ from xml.sax.saxutils import escape
 
 import dask.array as da
 import numpy as np
+import pandas as pd
 import rasterio
 from affine import Affine
 from odc.geo.geobox import GeoBox
-from rasterio.enums import Resampling
 
-from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.grid import crs_name, grid_crs
-from gdiv.scenes.placing import ANY_PLANE, in_projection, map_pixels
+from gdiv.scenes.grid import grid_crs
+from gdiv.scenes.placing import ANY_PLANE, MAX_POSITION_ERROR, in_projection, map_pixels
 from gdiv.scenes.rasters import LOCAL_OPTIONS, gdal_name, is_remote
 from gdiv.scenes.sensors import CLASSES
 
@@ -46,11 +47,13 @@ CHUNK = 512
 #: Values with which programs fill pixels without data, beside zero.
 FILL_VALUES = (-9999, -99999, -32768, -(2**31), float(np.finfo(np.float32).min))
 
-VRT = """<VRTDataset rasterXSize="{grid.width}" rasterYSize="{grid.height}">
-<SRS>{crs}</SRS><GeoTransform>{transform}</GeoTransform>
+#: One band with one value for its gaps. The position is only stated if it is that of the grid.
+VRT = """<VRTDataset rasterXSize="{grid.width}" rasterYSize="{grid.height}">{position}
 <VRTRasterBand dataType="Float32" band="1">
-<NoDataValue>{void!r}</NoDataValue><HideNoDataValue>{is_cut:d}</HideNoDataValue>{sources}
+<NoDataValue>{void}</NoDataValue><HideNoDataValue>1</HideNoDataValue>{sources}
 </VRTRasterBand></VRTDataset>"""
+
+POSITION = "<SRS>EPSG:{epsg}</SRS><GeoTransform>{transform}</GeoTransform>"
 
 SOURCE = """<ComplexSource resampling="{resampling}">
 <SourceFilename shared="0">{name}</SourceFilename><SourceBand>{number}</SourceBand>{options}
@@ -58,6 +61,25 @@ SOURCE = """<ComplexSource resampling="{resampling}">
 
 WINDOW = """<SrcRect xOff="{0.c!r}" yOff="{0.f!r}" xSize="{1!r}" ySize="{2!r}"/>
 <DstRect xOff="0" yOff="0" xSize="{3.width}" ySize="{3.height}"/>"""
+
+#: Makes gaps of NaN, infinities and `FILL_VALUES`, before a kernel mixes them into other pixels.
+FILL_TO_VOID = "<LUT>-9999:{void},-9998:-9998,0:0,1e30:1e30,2e30:{void}</LUT>"
+
+#: Such a VRT, resampled to the grid.
+WARPED = """<VRTDataset subClass="VRTWarpedDataset"
+rasterXSize="{grid.width}" rasterYSize="{grid.height}">{position}
+<VRTRasterBand subClass="VRTWarpedRasterBand" dataType="Float32" band="1"/>
+<GDALWarpOptions><ResampleAlg>{resampling}</ResampleAlg><WorkingDataType>Float32</WorkingDataType>
+<Option name="INIT_DEST">{void}</Option><SourceDataset>{source}</SourceDataset>
+<BandList><BandMapping src="1" dst="1">
+<SrcNoDataReal>{void}</SrcNoDataReal></BandMapping></BandList>
+<Transformer><ApproxTransformer><MaxError>{error}</MaxError><BaseTransformer><GenImgProjTransformer>
+<SrcGeoTransform>{stored}</SrcGeoTransform><DstGeoTransform>{transform}</DstGeoTransform>
+<ReprojectTransformer><ReprojectionTransformer>
+<SourceSRS>{stored_crs}</SourceSRS><TargetSRS>{crs}</TargetSRS>
+</ReprojectionTransformer></ReprojectTransformer>
+</GenImgProjTransformer></BaseTransformer></ApproxTransformer></Transformer>
+</GDALWarpOptions></VRTDataset>"""
 
 
 def read_numbers(
@@ -73,7 +95,6 @@ def read_numbers(
     """
     import stackstac  # it takes half a second, and commands that read no pixel do not need it
 
-    is_classes = files[0]["band"] in CLASSES
     numbers = stackstac.stack(
         make_items(files, grid),
         assets=["image"],
@@ -81,7 +102,6 @@ def read_numbers(
         bounds=_bounds(grid),
         resolution=grid.affine.a,
         snap_bounds=False,
-        resampling=Resampling.nearest if is_classes else Resampling.cubic,
         chunksize=chunks,
         dtype=np.dtype(np.float32),
         fill_value=np.float32("nan"),
@@ -129,7 +149,7 @@ def make_items(files: Sequence[File], grid: GeoBox) -> list[dict[str, Any]]:
     return [
         {
             "id": file["id"],
-            "properties": {"datetime": file["time"].isoformat()},
+            "properties": {"datetime": pd.Timestamp(file["time"]).isoformat()},
             "assets": {"image": {"href": _describe(file, grid), **position}},
         }
         for file in files
@@ -142,39 +162,53 @@ def _bounds(grid: GeoBox) -> tuple[float, float, float, float]:
 
 
 def _describe(file: File, grid: GeoBox) -> str:
-    """Write the VRT of a file. Where it can have the grid itself, stackstac need not warp it."""
+    """Write the VRT that shows a file on a grid: cut where that is possible, or else warped."""
     stored = in_projection(file["grid"] or grid, grid)  # an item may state no grid
+    void = float(list_voids(file)[0])
+    step, _, left, _, _, top = grid.affine[:6]
+    transform = _format_transform(Affine(step, 0, left, 0, -step, top))
+    position = POSITION.format(epsg=grid_crs(grid).epsg or ANY_PLANE, transform=transform)
+
     mapping = map_pixels(stored, grid)
     if mapping is not None and _can_cut(mapping, file):
-        step, _, left, _, _, top = grid.affine[:6]
-        shown = GeoBox(grid.shape, Affine(step, 0, left, 0, -step, top), grid.crs)
         window = WINDOW.format(mapping, mapping.a * grid.width, mapping.e * grid.height, grid)
-    else:
-        shown, window = stored, ""
+        return VRT.format(grid=grid, position=position, void=void, sources=_select(file, window))
 
-    nodata = f"<NODATA>{file['nodata']!r}</NODATA>"
-    hidden = "<UseMaskBand>true</UseMaskBand>" if np.isnan(file["nodata"]) else nodata
-    layers = {file["number"]: hidden}
+    is_classes = file["band"] in CLASSES
+    sources = _select(file, FILL_TO_VOID.format(void=void))
+    return WARPED.format(
+        grid=grid,
+        position=position,
+        resampling="NearestNeighbour" if is_classes else "Cubic",
+        void=void,
+        source=escape(VRT.format(grid=stored, position="", void=void, sources=sources)),
+        error=MAX_POSITION_ERROR,
+        stored=_format_transform(stored.affine),
+        stored_crs=escape(_define_crs(stored)),
+        transform=transform,
+        crs=escape(_define_crs(grid)),
+    )
+
+
+def _select(file: File, options: str) -> str:
+    """Write the sources of a VRT: one band, without the gaps that its file or its row states."""
+    gaps = "" if "void" in file else "<UseMaskBand>true</UseMaskBand>"
+    if not np.isnan(file["nodata"]):
+        gaps += f"<NODATA>{float(file['nodata'])}</NODATA>"
+    bands = {file["number"]: gaps}
     if file["band"] == "udm2":  # the band of snow is drawn over that of clear ground
-        layers[CLASSES["udm2"].snow] = "<NODATA>0</NODATA><ScaleRatio>2</ScaleRatio>"
-    sources = (
-        SOURCE.format(
-            # stackstac takes braces in a link for fields of a format.
-            name=escape(gdal_name(file["link"]), {"{": "&#123;", "}": "&#125;"}),
-            number=number,
-            options=window + options,
-            resampling="nearest" if file["band"] in CLASSES else "average",
-        )
-        for number, options in layers.items()
+        bands[CLASSES["udm2"].snow] = "<NODATA>0</NODATA><ScaleRatio>2</ScaleRatio>"
+    # stackstac takes braces in a link for fields of a format.
+    name = escape(gdal_name(file["link"]), {"{": "&#123;", "}": "&#125;"})
+    resampling = "nearest" if file["band"] in CLASSES else "average"
+    return "".join(
+        SOURCE.format(name=name, number=number, options=options + own, resampling=resampling)
+        for number, own in bands.items()
     )
-    return VRT.format(
-        grid=shown,
-        crs=escape(_name_crs(shown, grid, file["id"])),
-        transform=", ".join(repr(float(each)) for each in shown.affine.to_gdal()),
-        void=float(list_voids(file)[0]),
-        is_cut=bool(window),
-        sources="".join(sources),
-    )
+
+
+def _format_transform(transform: Affine) -> str:
+    return ", ".join(str(float(each)) for each in transform.to_gdal())
 
 
 def _can_cut(mapping: Affine, file: File) -> bool:
@@ -187,16 +221,10 @@ def _can_cut(mapping: Affine, file: File) -> bool:
     return is_same or is_overview or file["band"] in CLASSES
 
 
-def _name_crs(stored: GeoBox, grid: GeoBox, name: str) -> str:
-    crs, wanted = grid_crs(stored), grid_crs(grid)
-    if crs == wanted:
-        return f"EPSG:{wanted.epsg or ANY_PLANE}"
-    if wanted.epsg is None:
-        raise InputError(
-            f"{name} is in {crs_name(stored)}, and other scenes in {crs_name(grid)}, which has no "
-            f"EPSG code; bring them into one projection: rio warp --resampling cubic --dst-crs CRS"
-        )
-    west, _, east, _ = stored.extent.boundingbox
+def _define_crs(grid: GeoBox) -> str:
+    """Define the CRS of a grid, whose longitudes may run beyond 180 degrees."""
+    crs = grid_crs(grid)
+    west, _, east, _ = grid.extent.boundingbox
     if crs.geographic and max(-west, east) > 180:
         return f"{rasterio.CRS.from_wkt(crs.to_wkt()).to_proj4()} +lon_wrap={(west + east) / 2:f}"
     return crs.to_wkt()

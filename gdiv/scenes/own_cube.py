@@ -165,22 +165,20 @@ def _join_passes(data: xr.Dataset, layers: dict[str, xr.DataArray]) -> xr.Datase
     """Join the newest tiles and copies of each acquisition; their noise would match perfectly."""
     columns, count = list_columns(data), data.sizes["scene"]
     baselines = pd.Series(find_baselines(columns, count))
-    sizes = data.coords.get("resolution")
+    has_sizes = "resolution" in data.coords and data.resolution.dims == ("scene",)
     tiles = pd.DataFrame(
         {
             "scene": data.scene.values,
             "time": data.time.values,
             "orbit": find_orbits(columns, count),
             "terrain": columns.get("terrain", baselines.map(terrain_model)),
-            "resolution": sizes.values
-            if sizes is not None and sizes.dims == ("scene",)
-            else np.nan,
+            "resolution": data.resolution.values if has_sizes else np.nan,
         }
     )
     passes = find_passes(tiles)
     if not passes.any():  # images seconds apart are no satellite's
         passes = np.arange(count)
-    is_newest = baselines.groupby(passes).transform(are_newest).to_numpy(bool)
+    is_newest = are_newest(baselines, passes).to_numpy()
     scenes = [list(rows) for rows in tiles[is_newest].groupby(passes[is_newest]).groups.values()]
     joined = {name: join_tiles(layer.variable, scenes) for name, layer in layers.items()}
     firsts = tiles.iloc[[rows[0] for rows in scenes]]

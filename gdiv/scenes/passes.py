@@ -3,6 +3,7 @@
 import math
 from collections.abc import Iterable
 from functools import reduce
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -40,12 +41,12 @@ def find_passes(images: pd.DataFrame) -> npt.NDArray[np.intp]:
     return np.unique(first, return_inverse=True)[1][np.argsort(order)]
 
 
-def are_newest(baselines: pd.Series) -> pd.Series:
-    """Mark the tiles of one acquisition that have its newest baseline, or none.
+def are_newest(baselines: pd.Series, acquisitions: Any) -> pd.Series:
+    """Mark the tiles that have the newest baseline of their acquisition, or none.
 
     Older versions have another terrain model and offset, so they must not fill its gaps.
     """
-    return ~(baselines < baselines.max())
+    return ~(baselines < baselines.groupby(acquisitions).transform("max"))
 
 
 def join_tiles(tiles: xr.Variable, scenes: Iterable[Iterable[int]]) -> xr.Variable:

@@ -4,8 +4,9 @@ import os
 import shlex
 import warnings
 from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import partial
 from itertools import product
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -23,12 +24,12 @@ from rasterio.io import DatasetReader
 from gdiv.base.errors import InputError, check_limit
 from gdiv.base.files import short_message
 from gdiv.base.formats import FORMAT_KEY
-from gdiv.pixels.windows import Window
+from gdiv.pixels.windows import Window, shape_of
 from gdiv.scenes.axes import find_time, parse_times, place
 from gdiv.scenes.dates import date_in_name
 from gdiv.scenes.grid import choose_projection
 from gdiv.scenes.placing import make_grid
-from gdiv.scenes.sensors import find_sensor, orbit_in_tags
+from gdiv.scenes.sensors import find_scaling, orbit_in_tags
 
 #: Drivers by the ending of a file. Others, such as VRT, make GDAL read any file that they name.
 DRIVERS = {
@@ -70,6 +71,9 @@ SCALES = {"uint8": 1 / 255, "uint16": 1e-4, "int16": 1e-4, "uint32": 1e-4, "int3
 #: Side of a corner that has one value if the image has a frame without data, pixels.
 CORNER = 16
 
+#: Rows that are read at once to check a file, and the pixels along a side of its sample.
+CHECKED_ROWS, SAMPLE_SIDE = 1024, 128
+
 #: Attributes, variables and units that only the files of a velocity have.
 VELOCITY_TRACES = {"date_start", "first_date", "flag_masks", "vx", "uvelsurfobs", "meter/year"}
 
@@ -99,7 +103,7 @@ class Layer(NamedTuple):
     #: Number of the band in GDAL, from 1.
     number: int
     description: str
-    #: Position of the pixels as they are stored.
+    #: Position of the pixels as they are stored; without a CRS if the file states no position.
     grid: GeoBox
     dtype: str
     #: Reflectance is the number times the scale plus the offset.
@@ -109,7 +113,9 @@ class Layer(NamedTuple):
     time: pd.Timestamp | None = None
     orbit: int = 0
     is_synthetic: bool = False
-    #: Reason why the numbers are no brightness, with the fix; empty if they are.
+    #: True for a variable of netCDF.
+    is_variable: bool = False
+    #: Reason why it cannot be matched, with the fix, as a sentence without its subject; or empty.
     fault: str = ""
 
 
@@ -180,17 +186,26 @@ def _endings(link: str) -> set[str]:
     return {file.suffix.lower() for file in files}
 
 
-def list_layers(link: str, name: str, any_format: bool = False) -> list[Layer]:
-    """Describe the bands of a file, which messages call `name`, or raise an InputError."""
-    stored = stored_file(Path(link))
+@contextmanager
+def reporting_damage(name: str) -> Iterator[None]:
+    """Translate a failure to read a file into a DamageError."""
     try:
-        if stored.suffix.lower() in (".nc", ".nc4") and not is_remote(link):
-            return _list_variables(stored, name)
-        with open_raster(link, any_format) as file:
-            return _list_bands(file, link, name)
+        yield
     except OSError as error:
         reason = short_message(error.__cause__ or error)
         raise DamageError(f"{name} cannot be read: {reason}") from None
+
+
+def list_layers(link: str, name: str, any_format: bool = False) -> list[Layer]:
+    """Describe the bands of a file, which messages call `name`, or raise an InputError."""
+    stored = stored_file(Path(link))
+    with reporting_damage(name):
+        if stored.suffix.lower() in (".nc", ".nc4") and not is_remote(link):
+            layers = _list_variables(stored, name)
+            # A link such as cube.nc/B08 names one variable.
+            return [layer for layer in layers if Path(layer.link) == Path(link)] or layers
+        with open_raster(link, any_format) as file:
+            return _list_bands(file, link, name)
 
 
 def _list_bands(file: DatasetReader, link: str, name: str) -> list[Layer]:
@@ -200,14 +215,9 @@ def _list_bands(file: DatasetReader, link: str, name: str) -> list[Layer]:
         raise NoSceneError(PICTURE)
     if not file.count:
         raise InputError(f"{name} contains several rasters; convert the one to match to a GeoTIFF")
-    if file.crs is None:
-        _explain_missing_crs(file, name)
-    grid = make_grid(file.shape, file.crs, file.transform, name, file.name)
-
-    # Earth Engine exports a collection as bands with dates.
+    grid, misplaced = _read_position(file)
     texts = [text or "" for text in file.descriptions]
-    times = [date_in_name(text) for text in texts] if file.count > 1 else [None]
-    is_series = None not in times and len(set(times)) > 1
+    times = _read_band_times(texts)
     layers = []
     for index, kind in enumerate(file.colorinterp):
         if kind == ColorInterp.alpha and index:
@@ -223,13 +233,41 @@ def _list_bands(file: DatasetReader, link: str, name: str) -> list[Layer]:
             dtype=dtype,
             scale=scale,
             offset=offset,
-            time=times[index] if is_series else None,
+            time=times[index],
             orbit=orbit_in_tags(file.tags(index + 1) | tags),
             is_synthetic=SYNTHETIC_MARK.upper() in tags,
-            fault=_find_fault(dtype, kind),
+            fault=misplaced or _find_fault(dtype, kind),
         )
         layers.append(layer)
     return layers
+
+
+def _read_position(file: DatasetReader) -> tuple[GeoBox, str]:
+    """Read the grid of a file, and the fault if it has no position."""
+    nowhere = GeoBox(file.shape, file.transform, None)
+    if file.crs is None:
+        file.read(1, window=((0, 1), (0, 1)))  # a cut file loses its tags; report the cause
+        points, crs = file.gcps
+        if points:  # as radar is delivered
+            place = point(points[0].x, points[0].y, crs or 4326).to_crs(4326).coords[0]
+            return nowhere, (
+                f"has only ground control points; use a terrain-corrected product, or replace it "
+                f"with the result of: rio warp --resampling cubic --dst-crs "
+                f"EPSG:{choose_projection(*place)} {shlex.quote(file.name)} out.tif"
+            )
+    try:
+        return make_grid(file.shape, file.crs, file.transform, "", file.name), ""
+    except InputError as error:
+        return nowhere, str(error).strip()
+
+
+def _read_band_times(texts: list[str]) -> Sequence[pd.Timestamp | None]:
+    """Read the times of a collection that Earth Engine has exported as bands with dates."""
+    with suppress(InputError):
+        times = [date_in_name(text) for text in texts]
+        if None not in times and len(set(times)) > 1:
+            return times
+    return [None] * len(texts)
 
 
 def _list_variables(path: Path, name: str) -> list[Layer]:
@@ -279,6 +317,7 @@ def _split(data: xr.Dataset, key: str, path: Path, grid: GeoBox, name: str) -> I
             time=pd.Timestamp(facts["time"].item()).round("s") if "time" in facts else None,
             orbit=orbit_in_tags({"relative_orbit": facts.get("orbit")} | facts | data.attrs),
             is_synthetic=SYNTHETIC_MARK in data.attrs,
+            is_variable=True,
         )
 
 
@@ -288,25 +327,11 @@ def _require_scene(words: set[str]) -> None:
         raise NoSceneError(OWN_FILE)
 
 
-def _explain_missing_crs(file: DatasetReader, name: str) -> None:
-    """Report the cause where there is one: a cut file loses its tags, and radar has only points."""
-    file.read(1, window=((0, 1), (0, 1)))
-    points, crs = file.gcps
-    if points:
-        place = point(points[0].x, points[0].y, crs or 4326).to_crs(4326).coords[0]
-        raise InputError(
-            f"{name} has only ground control points; use a terrain-corrected product, or warp it: "
-            f"rio warp --resampling cubic --dst-crs EPSG:{choose_projection(*place)} "
-            f"{shlex.quote(file.name)} out.tif"
-        )
-
-
 def _choose_scaling(stated: tuple[float, float], dtype: str, text: str) -> tuple[float, float]:
     if stated != (1, 0):
         return float(stated[0]), float(stated[1])
     if dtype == "uint16":
-        sensor = find_sensor(text)
-        return sensor.scale, sensor.offset
+        return find_scaling(text)
     return SCALES.get(dtype, 1.0), 0.0
 
 
@@ -332,12 +357,27 @@ def find_frame(read: Callable[[Window], Any], shape: tuple[int, ...]) -> float:
     return frames.most_common(1)[0][0] if frames else np.nan
 
 
-def frame_of_layer(layer: Layer) -> float:
-    """Find the frame of a band in its file; NaN without one, and where it cannot be read."""
-    if layer.link.lower().endswith(".jp2"):  # it is slow to read, and its products use zero
-        return np.nan
-    try:
-        with open_raster(layer.link, any_format=True) as file:
-            return find_frame(lambda window: file.read(layer.number, window=window), file.shape)
-    except RasterioIOError:  # the check of all its pixels reports the damage
-        return np.nan
+def find_frames(link: str, numbers: Sequence[int]) -> list[float]:
+    """Find the frames of some bands of a file; NaN without one, and where it cannot be read."""
+    if not link.lower().endswith(".jp2"):  # it is slow to read, and its products use zero
+        # The check of all its pixels reports any damage.
+        with suppress(RasterioIOError), open_raster(link, any_format=True) as file:
+            return [find_frame(partial(_read_window, file, each), file.shape) for each in numbers]
+    return [np.nan] * len(numbers)
+
+
+def _read_window(file: DatasetReader, number: int, window: Window) -> Any:
+    return file.read(number, window=window)
+
+
+def check_pixels(link: str, numbers: Sequence[int], window: Window) -> list[Any]:
+    """Decode a window of some bands, which reveals damage, and return a sample of each band."""
+    rows, columns = window
+    step = max(shape_of(window)) // SAMPLE_SIDE + 1
+    samples: list[list[Any]] = [[] for _ in numbers]
+    with open_raster(link) as file:
+        for top in range(rows.start, rows.stop, CHECKED_ROWS):
+            strip = slice(top, min(top + CHECKED_ROWS, rows.stop)), columns
+            for number, parts in zip(numbers, samples, strict=True):
+                parts.append(file.read(number, window=strip)[::step, ::step].flatten())
+    return [np.concatenate(parts or [[]]) for parts in samples]

@@ -4,6 +4,7 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
+from functools import lru_cache
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -28,6 +29,9 @@ FURTHER_BANDS = ("blue", "red")
 OFFSET_BASELINE = 4.0
 OFFSET = -0.1
 
+#: Products of a user's own run of Sen2Cor have the baseline 99.99.
+UNKNOWN_BASELINE = 99
+
 
 class Sensor(NamedTuple):
     """A sensor, with the meaning of its 16-bit numbers; its files do not state that."""
@@ -43,6 +47,9 @@ class Sensor(NamedTuple):
 LANDSAT_8 = "b2 b3 b4 b5 b6 b7 b8"
 LANDSAT_7 = "b1 b2 b3 b4 b5 b7 b8"
 
+#: It is also assumed for unknown names.
+SENTINEL_2 = Sensor(r"_(s2[a-d]?|sentinel_?2|msil\d[ac]|t\d\d[a-z]{3})_", "b2 b3 b4 b8 b11 b12 -")
+
 #: The first row that fits counts. Scales and offsets of Landsat are those of Collection 2 (USGS).
 SENSORS = (
     Sensor(r"_(hls)?l30_", LANDSAT_8),
@@ -53,8 +60,7 @@ SENSORS = (
     Sensor(r"_lm0?[45](\d{13}\w+)?_", "- b1 b2 b4 - - -"),
     Sensor(r"_lm0?[123](\d{13}\w+)?_", "- b4 b5 b7 - - -"),
     Sensor(r"_(ast|aster|b3n)_", "- b1 b2 b3n b4 b6 -"),
-    Sensor(r"_n(0[4-9]|[1-8]\d)\d\d_", "b2 b3 b4 b8 b11 b12 -", offset=OFFSET),
-    Sensor(r"", "b2 b3 b4 b8 b11 b12 -"),  # Sentinel-2, which is assumed for all other names
+    SENTINEL_2,
 )
 
 #: Names, scale and offset of the surface reflectance of every Landsat.
@@ -122,13 +128,22 @@ PASS_MINUTE = 630
 EARLY_TERRAIN, COARSE_TERRAIN, FINE_TERRAIN = "PlanetDEM", "Copernicus DEM of 90 m", "Collection 1"
 
 
+@lru_cache
 def find_sensor(text: str) -> Sensor:
-    """Recognise a sensor by the name of a file and the descriptions of its bands."""
-    words = _words(text)
-    sensor = next(each for each in SENSORS if re.search(each.pattern, words))
-    if re.search(LANDSAT_LEVEL_2, words):
-        return Sensor(sensor.pattern, sensor.bands, *LEVEL_2_SCALING)
-    return sensor
+    """Recognise a sensor by a path and the descriptions of its bands; folders count last."""
+    names = map(_words, reversed(re.split(r"[/\\]", text)))
+    found = (sensor for words in names for sensor in SENSORS if re.search(sensor.pattern, words))
+    return next(found, SENTINEL_2)
+
+
+def find_scaling(text: str) -> tuple[float, float]:
+    """Look up the scale and the offset of 16-bit numbers by their path and description."""
+    sensor = find_sensor(text)
+    if re.search(LANDSAT_LEVEL_2, _words(text)):
+        return LEVEL_2_SCALING
+    if sensor == SENTINEL_2 and OFFSET_BASELINE <= parse_baseline(text) < UNKNOWN_BASELINE:
+        return sensor.scale, OFFSET
+    return sensor.scale, sensor.offset
 
 
 def band_names(band: str, context: str) -> list[str]:

@@ -1,11 +1,10 @@
 """Open two images as a pair with dates and one grid, from files or arrays, without a catalog."""
 
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from datetime import datetime
-from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 import geopandas as gpd
 import numpy as np
@@ -15,44 +14,32 @@ import shapely
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import InputError, check_limit, listed
-from gdiv.base.files import redacted
+from gdiv.base.errors import InputError, check_limit
 from gdiv.base.home import expanding_home
-from gdiv.pixels.arrays import Image, as_image
 from gdiv.pixels.contrast import describe_weights, merge_bands
 from gdiv.pixels.windows import shape_of
-from gdiv.scenes.axes import check_scale, place
 from gdiv.scenes.bands import (
     FIRST_BAND,
     GUESSED,
     ONLY,
-    choose_layers,
-    describe_lack,
-    describe_layer,
 )
 from gdiv.scenes.clouds import with_masks
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date
-from gdiv.scenes.fetch import read_now
-from gdiv.scenes.folder import Folder, choose_time
 from gdiv.scenes.grid import choose_projection, grid_crs, map_scale, pixel_centres, with_crs
-from gdiv.scenes.listing import ARCHIVES, match_scene_list, read_date
-from gdiv.scenes.load import FILL_VALUES, hide_voids
 from gdiv.scenes.masks import MARGIN, SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
+from gdiv.scenes.one_image import HINT, PairImage, open_image
 from gdiv.scenes.outlines import read_area
 from gdiv.scenes.placing import (
-    KERNEL,
     SIMILAR,
     cover,
+    crop_to_box,
     describe_difference,
     is_metric,
-    make_grid,
     metric_grid,
-    spanning_grid,
 )
-from gdiv.scenes.rasters import SYNTHETIC_MARK, find_frame, is_remote, list_layers
-from gdiv.scenes.regridding import NODATA_KEYS, describe_resampling, resample
-from gdiv.scenes.sensors import orbit_in_name, orbit_in_tags
+from gdiv.scenes.rasters import SYNTHETIC_MARK
+from gdiv.scenes.regridding import describe_resampling
 
 #: The two images of a pair.
 ROLES = ("reference", "secondary")
@@ -60,21 +47,6 @@ ROLES = ("reference", "secondary")
 #: Types of images and of dates that a user may pass.
 Picture: TypeAlias = str | Path | xr.DataArray | npt.NDArray[Any]
 Date: TypeAlias = str | datetime | np.datetime64
-
-HINT = 'give dates=("2020-08-03", "2021-08-08"), or --dates 2020-08-03 2021-08-08'
-
-
-class PairImage(NamedTuple):
-    """An image whose pixels have not been read."""
-
-    name: str
-    grid: GeoBox
-    read: Callable[[GeoBox], Image]
-    time: Any
-    orbit: int
-    is_synthetic: bool
-    #: How well the name of its band fits, as in `gdiv.scenes.bands`.
-    rank: int = ONLY
 
 
 @expanding_home
@@ -163,7 +135,7 @@ def open_pair(
     given = None if dates is None else parse_two_dates(dates)
     bands = [name.strip() for name in ("" if band is None else str(band)).split(",")]
     layers = [
-        [_open_image(image, name, nodata, geobox, date) for name in bands]
+        [open_image(image, name, nodata, geobox, date) for name in bands]
         for image, date in zip((reference, secondary), given or (None, None), strict=True)
     ]
     images = [own[0] for own in layers]
@@ -227,140 +199,6 @@ def parse_two_dates(dates: Any) -> tuple[pd.Timestamp, pd.Timestamp]:
     return start, end
 
 
-def _open_image(
-    image: Any, band: str, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
-) -> PairImage:
-    if isinstance(image, str | Path):
-        opened = _open_file(str(image), band, nodata, date)
-    else:
-        opened = _open_array(image, nodata, geobox, date)
-    if date is None and pd.isna(opened.time):
-        fault = f"{opened.name} has no date in its name" if isinstance(image, str | Path) else ""
-        raise InputError(f"{fault or 'arrays have no dates'}; {HINT}")
-    return opened
-
-
-def _open_file(link: str, band: str, nodata: float | None, date: pd.Timestamp | None) -> PairImage:
-    """Open a file, or the tiles in the folder or archive of one product."""
-    path = Path(link.partition("?")[0] if is_remote(link) else link)  # a signature has dates too
-    name = redacted(path.name)
-    if not is_remote(link) and (path.is_dir() or path.suffix.lower() in ARCHIVES):
-        files = Folder(path, needs_dates=False).find(band)
-        if files.time.dt.date.nunique() > 1:
-            raise InputError(
-                f"{path} contains {len(files)} images that may be matched, such as "
-                f"{files.id.iloc[0]} and {files.id.iloc[-1]}; pass one of them"
-            )
-        tiles = files.to_dict("records")
-        stated = None if pd.isna(tiles[0]["time"]) else tiles[0]["time"]
-    else:
-        layers = list_layers(link, name, any_format=True)
-        choices = choose_layers(layers, f"{path.parent.name}/{name}", band)
-        if not choices:
-            raise InputError(describe_lack(layers, name, band))
-        choice = choices[_choose_time([each.layer.time for each in choices], date, name)]
-        tiles, stated = [describe_layer(choice, name)], choice.layer.time
-
-    listed_row = _look_up(path)
-    named = Path(path.name) if is_remote(link) else path
-    time = (
-        date
-        or choose_time(listed_row.get("time"), read_date(path) if path.is_dir() else stated, named)
-        or stated
-    )
-    orbit = listed_row.get("orbit") or tiles[0]["orbit"] or orbit_in_name(str(path), time)
-    voids = {} if nodata is None else {"nodata": float(nodata), "void": nodata}
-
-    def read(grid: GeoBox) -> Image:
-        joined = np.full(grid.shape.yx, np.nan, np.float32)
-        for tile in tiles:
-            part = read_now(tile | voids | {"band": "image", "time": pd.Timestamp(0)}, grid)
-            joined = np.where(np.isnan(joined), part, joined)
-        return joined
-
-    grids = [tile["grid"] for tile in tiles]
-    grid = spanning_grid(grids[0], grids) if len(grids) > 1 else grids[0]
-    return PairImage(name, grid, read, time, int(orbit), tiles[0]["is_synthetic"], tiles[0]["rank"])
-
-
-def _look_up(image: Path) -> pd.Series:
-    """Find an image in the table of its folder or the one above; a fault is only a warning."""
-    image = image.absolute()
-    for folder in image.parents[:2]:
-        try:
-            if rows := match_scene_list(folder, [image])[0]:
-                return rows[image].dropna()
-        except InputError as error:
-            warnings.warn(f"dates and orbits in {folder} are not used: {error}", stacklevel=2)
-    return pd.Series()
-
-
-def _choose_time(times: Any, date: pd.Timestamp | None, name: str) -> int:
-    """Index of the only time, or of the nearest one on the day of a date."""
-    if len(times) == 1:
-        return 0
-    index = pd.DatetimeIndex(times)
-    if date is None or date.normalize() not in index.normalize():
-        raise InputError(
-            f"{name} has {len(index)} times ({listed(index.strftime('%Y-%m-%d'))}); choose two of "
-            f"them with dates=(..., ...), or --dates DATE DATE"
-        )
-    on_day = np.flatnonzero(index.normalize() == date.normalize())
-    return int(on_day[np.argmin(abs(index[on_day] - date))])
-
-
-def _open_array(
-    image: Any, nodata: float | None, geobox: GeoBox | None, date: pd.Timestamp | None
-) -> PairImage:
-    if isinstance(image, xr.Dataset):
-        raise InputError("a Dataset has several variables; choose one, such as dataset['nir']")
-    tags: dict[Any, Any] = {}
-    if isinstance(image, xr.DataArray):
-        name = "the DataArray"
-        for axis in [dim for dim in image.dims if image[dim].dtype.kind == "M"]:
-            image = image.isel({axis: _choose_time(image[axis].values, date, name)})
-            image = image.assign_coords(time=image[axis].values)
-        # stackstac keeps properties as coordinates.
-        tags = image.attrs | {
-            k: c.values.ravel()[0] for k, c in image.coords.items() if c.size == 1
-        }
-        image = image.squeeze(drop=True)
-        if image.ndim != 2:
-            raise InputError(f"{name} has the dimensions {image.dims}; select one band, (y, x)")
-        data, geobox, _ = place(image.to_dataset(name="image", promote_attrs=True), name)
-        pixels = data.image.transpose("y", "x")
-    elif geobox is None:
-        raise InputError("arrays need a grid: open_pair(..., geobox=odc.geo.geobox.GeoBox(...))")
-    else:
-        name, pixels = "the array", image if hasattr(image, "shape") else np.asarray(image)
-        if tuple(pixels.shape) != geobox.shape.yx:
-            raise InputError(
-                f"shape {pixels.shape} of the array must be {geobox.shape.yx} (GeoBox)"
-            )
-    stored = make_grid(geobox.shape.yx, geobox.crs, geobox.affine, name)
-    if tags or isinstance(image, xr.DataArray):
-        check_scale(stored, name)
-    declared = [value for key in NODATA_KEYS for value in np.ravel(tags.get(key, []))]
-    read = partial(_read_array, pixels, stored, declared, nodata, name)
-    is_synthetic = SYNTHETIC_MARK in tags or SYNTHETIC_MARK.upper() in tags
-    return PairImage(name, stored, read, tags.get("time"), orbit_in_tags(tags), is_synthetic)
-
-
-def _read_array(
-    pixels: Any, stored: GeoBox, declared: list[Any], nodata: float | None, name: str, grid: GeoBox
-) -> Image:
-    def read(window: Any) -> Image:
-        try:
-            return as_image(pixels[window]).astype(np.float32)
-        except ValueError as error:
-            raise InputError(f"{name} cannot be matched: {error}") from None
-
-    usual = [0, *FILL_VALUES, find_frame(read, stored.shape.yx)] if nodata is None else [nodata]
-    window = cover(stored, grid, KERNEL)
-    image = hide_voids(read(window), np.array([*declared, *usual], np.float32))
-    return resample(xr.Variable(("y", "x"), image), stored[window], grid).values
-
-
 def _check_images(images: Sequence[PairImage]) -> None:
     """Refuse two different bands, and warn of a guessed one and of two orbits."""
     ranks = [image.rank for image in images]
@@ -421,8 +259,7 @@ def common_grid(images: Sequence[PairImage], ice: gpd.GeoDataFrame | None) -> Ge
         common = common[window]
     if ice is None:
         return common
-    box = _shown(ice, common).total_bounds + SURROUNDINGS * np.array([-1, -1, 1, 1])
-    return common[cover(common, GeoBox.from_bbox(tuple(box), common.crs, shape=(8, 8), tight=True))]
+    return crop_to_box(common, _shown(ice, common).total_bounds, SURROUNDINGS)
 
 
 def _shown(ice: gpd.GeoDataFrame, grid: GeoBox) -> gpd.GeoDataFrame:

@@ -1,12 +1,10 @@
 """Catalog entry from user-supplied scenes and an outline."""
 
-from datetime import datetime
-
 import geopandas as gpd
+import pandas as pd
 import pytest
 import shapely
 from affine import Affine
-from gdiv.scenes.local.folder import SceneFile
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError
@@ -16,9 +14,8 @@ from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
 GRID = GeoBox((1000, 1000), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
 
 
-def scene(day, grid=GRID):
-    name = f"{day}.tif"
-    return SceneFile(name, datetime.fromisoformat(day), None, grid, 1, "", "uint16", 0, 1e-4, 0)
+def list_scenes(days, grid=GRID):
+    return pd.DataFrame({"time": pd.to_datetime(days), "orbit": 0, "metric": [grid] * len(days)})
 
 
 @pytest.fixture
@@ -30,7 +27,7 @@ def outline(tmp_path):
 
 
 def describe(days, outline):
-    return describe_glacier([scene(day) for day in days], outline, "Mine", 60)
+    return describe_glacier(list_scenes(days), outline, "Mine", 60)
 
 
 def test_scenes_of_several_summers_are_paired_between_summers(outline):
@@ -77,7 +74,7 @@ def test_a_southern_landsat_scene_gives_the_southern_half_of_its_zone(tmp_path):
     grid = GeoBox((400, 400), Affine(30, 0, 600000, 0, -30, -5500005), "EPSG:32618")
     ice = shapely.box(604000, -5508000, 606000, -5506000)
     gpd.GeoDataFrame(geometry=[ice], crs=32618).to_file(tmp_path / "ice.gpkg")
-    scenes = [scene(day, grid) for day in ("2020-02-01", "2021-02-01")]
+    scenes = list_scenes(["2020-02-01", "2021-02-01"], grid)
     assert describe_glacier(scenes, tmp_path / "ice.gpkg", "Mine", 60)["epsg"] == 32718
 
 

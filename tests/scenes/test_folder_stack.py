@@ -1,6 +1,7 @@
 """``gdiv stack`` and `gdiv.open_stack`: folders as people have them, and real ice."""
 
 import json
+import shutil
 
 import geopandas as gpd
 import numpy as np
@@ -9,8 +10,7 @@ import rasterio.shutil
 import rioxarray
 import shapely
 import xarray as xr
-from gdiv.scenes.local.folder import read_folder
-from moving_scenes import GRID, ICE, write
+from moving_scenes import DAYS, GRID, ICE, LEFT, TOP, write
 from real_sets import need_set
 from two_layers import MIDDLE, make_cube
 
@@ -107,7 +107,6 @@ def damage(path, kind):
     path.write_bytes(contents[kind])
 
 
-@pytest.mark.filterwarnings("ignore::rasterio.errors.NotGeoreferencedWarning")
 @pytest.mark.parametrize("kind", ["empty", "error page", "cut in the header", "cut", "corrupt"])
 def test_a_damaged_scene_is_named_and_left_out_unless_too_few_remain(folder, kind):
     (folder / "scenes.csv").unlink()
@@ -118,7 +117,6 @@ def test_a_damaged_scene_is_named_and_left_out_unless_too_few_remain(folder, kin
     with pytest.warns(UserWarning, match=f"left out 1 damaged file.*\n  {second.name} cannot be"):
         cube = gdiv.open_stack(folder).load()
     assert cube.reflectance.shape[:2] == (2, 2) and cube.reflectance.notnull().all()
-    assert read_folder(folder)
     first.unlink()
     with pytest.raises(InputError, match=f"fewer than two dates remain.*\n  {second.name}"):
         gdiv.open_stack(folder)
@@ -135,6 +133,32 @@ def test_a_damaged_cloud_mask_archive_or_further_band_is_named(tmp_path):
         cube = gdiv.open_stack(tmp_path, outline=ICE)
     assert all(name in "".join(str(each.message) for each in caught) for name in damaged)
     assert cube.reflectance.notnull().any(("y", "x")).values.tolist() == [[1, 0], [1, 1]]
+
+
+def test_a_damaged_scene_within_an_archive_is_named(tmp_path):
+    for day in DAYS:
+        write(tmp_path / "all" / f"{day}.tif")
+    (tmp_path / "all" / "20220803.tif").write_bytes(b"")
+    archive = shutil.make_archive(tmp_path / "all", "zip", tmp_path / "all")
+    with pytest.warns(UserWarning, match="1 damaged file.*\n  all.zip/20220803.tif"):
+        assert gdiv.open_stack(archive, outline=ICE).sizes["scene"] == 2
+
+
+def test_a_scene_whose_mask_is_corrupt_is_left_out(tmp_path):
+    for day in (*DAYS, "20220803"):
+        write(tmp_path / "all" / f"{day}_B08.tif")
+    damage(write(tmp_path / "all" / "20220803_SCL.tif"), "cut")
+    with pytest.warns(UserWarning, match="1 damaged file.*\n  20220803_SCL.tif"):
+        assert gdiv.open_stack(tmp_path / "all", outline=ICE).load().sizes["scene"] == 2
+
+
+def test_the_default_margin_leaves_a_drone_its_ground(tmp_path):
+    files = [write(tmp_path / f"{day}.tif", grid=GRID[:5, :5].zoom_out(0.05)) for day in DAYS]
+    ice = gpd.GeoSeries([shapely.box(LEFT, TOP - 30, LEFT + 50, TOP - 20)], crs=32632)
+    cube = gdiv.open_stack(tmp_path, outline=ice)
+    assert cube.stable[:30].all() and not cube.stable[31:69].any()
+    np.testing.assert_array_equal(gdiv.open_pair(*files, outline=ice).stable, cube.stable)
+    assert not gdiv.open_stack(tmp_path, outline=ice, margin=100).stable.any()
 
 
 @pytest.mark.parametrize(("fine", "spacing"), [(2, 10), (1, 30)])

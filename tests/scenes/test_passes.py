@@ -5,9 +5,6 @@ import pandas as pd
 import pytest
 import rasterio
 import xarray as xr
-from gdiv.scenes.local.folder import read_folder
-from gdiv.scenes.local.stack import _read_bands
-from rasters import write_geotiff
 from small_world import write_scenes
 from two_layers import make_cube
 
@@ -59,35 +56,6 @@ def test_an_older_version_of_a_scene_does_not_fill_the_gaps_of_the_newest():
     versions.reflectance[1, :40] = np.nan
     images = standardise_cube(versions.set_coords("s2:processing_baseline")).reflectance[:, 0]
     assert len(images) == 9 and images[0, :40].isnull().all()
-
-
-def write(path, pixel=10, names=(None,)):
-    path.parent.mkdir(exist_ok=True)
-    numbers = np.random.default_rng(0).integers(1, 9999, (len(names), *[900 // pixel] * 2), "u2")
-    write_geotiff(path, numbers, 32632, rasterio.transform.from_origin(5e5, 5e6, pixel, pixel))
-    with rasterio.open(path, "r+") as file:
-        file.descriptions = names
-
-
-def test_dates_and_orbits_come_from_folders_bands_and_short_names(tmp_path):
-    write(tmp_path / "LT05_195028_19910828.tif")
-    write(tmp_path / "20180801_R122.tif")
-    write(tmp_path / "order_20190802" / "composite.tif")
-    write(tmp_path / "S2_2020-07-01.tif", names=("20200803T102559_B8", "20200804T102559_B8"))
-    found = [(each.moment.day, each.orbit, each.band) for each in read_folder(tmp_path)[0]]
-    assert found == [(28, 195, 1), (1, 122, 1), (2, None, 1), (3, None, 1), (4, None, 2)]
-
-
-def test_coastsat_is_not_matched_in_the_shortwave_infrared(tmp_path):
-    for kind, count in {"ms": 4, "swir": 1, "mask": 1}.items():
-        write(tmp_path / kind / f"2020-08-03-10-25-59_S2_site_{kind}.tif", names=(None,) * count)
-    assert [each.band_count for each in read_folder(tmp_path)[0]] == [4]
-
-
-def test_landsat_is_solved_in_its_finest_band(tmp_path):
-    for band, pixel in {"B5": 30, "B8": 15}.items():
-        write(tmp_path / f"LC08_L1TP_195028_20200803_20230101_02_T1_{band}.TIF", pixel)
-    assert _read_bands(tmp_path, [])[0]["pan"][0].grid.resolution.x == 15
 
 
 @pytest.mark.slow

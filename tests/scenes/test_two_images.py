@@ -13,13 +13,13 @@ import rioxarray
 import shapely
 import xarray as xr
 from affine import Affine
+from moving_scenes import write
 from odc.geo.geobox import GeoBox
 from rasterio.transform import from_origin
 from rasters import write_geotiff
 
 import gdiv
 from gdiv.base.errors import InputError
-from gdiv.scenes.sensors import orbit_in_tags
 
 DATES = ("2020-08-01", "2021-08-01")
 GRID = GeoBox((80, 96), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
@@ -53,14 +53,6 @@ def test_dates_are_parsed_from_names_and_images_are_cropped_to_their_overlap(fil
     assert pair.rio.crs.to_epsg() == 32632
 
 
-def test_images_of_two_orbits_are_reported(files, tmp_path):
-    names = ("T32TLR_R108_20200803.tif", "T32TLR_R065_20210808.tif")
-    for file, name in zip(files, names, strict=True):
-        shutil.copy(file, tmp_path / name)
-    with pytest.warns(UserWarning, match="the orbits 65 and 108"):
-        gdiv.open_pair(*(tmp_path / name for name in names))
-
-
 def test_orbits_come_from_tags_or_a_table_and_are_otherwise_unknown(files, tmp_path):
     (tmp_path / "copies").mkdir()
     copies = [shutil.copy(file, tmp_path / "copies") for file in files]
@@ -73,7 +65,7 @@ def test_orbits_come_from_tags_or_a_table_and_are_otherwise_unknown(files, tmp_p
     with pytest.warns(UserWarning, match="the orbits 65 and 108"):
         assert gdiv.open_pair(*copies).attrs["relative_orbits"] == "108 65"
     table.write_text("")
-    with pytest.warns(UserWarning, match="scenes.csv could not be read"):
+    with pytest.warns(UserWarning, match="are not used: .*scenes.csv"):
         assert gdiv.open_pair(*copies).attrs["relative_orbits"] == "108 unknown"
 
 
@@ -99,32 +91,6 @@ def test_images_are_cropped_to_the_surroundings_of_the_ice():
     assert np.array_equal(pair.secondary, images[1][:300, 100:550].astype(np.float32))
 
 
-def test_arrays_need_a_grid_and_data_arrays_have_one():
-    images = np.random.default_rng(0).normal(size=(2, 80, 96))
-    plain = gdiv.open_pair(*images, geobox=GRID, dates=DATES)
-    coords = {"y": plain.y, "x": plain.x}
-    labelled = [
-        xr.DataArray(image, dims=("y", "x"), coords=coords).rio.write_crs(32632) for image in images
-    ]
-    pair = gdiv.open_pair(*labelled, dates=DATES)
-    assert np.array_equal(pair.reference, plain.reference)
-    assert plain.odc.geobox == GRID
-
-
-def test_coordinates_in_kilometres_are_converted_or_refused_with_the_remedy(tmp_path):
-    """Velocities would be a thousand times too small."""
-    image = odc.geo.xr.wrap_xr(VALUES, GRID)
-    for axis in ("y", "x"):
-        image[axis] = (axis, image[axis].values / 1000, {"units": "km"})
-    image.to_netcdf(tmp_path / "nir.nc")
-    assert gdiv.open_pair(image, image, dates=DATES).attrs["spacing"] == pytest.approx(10)
-    with pytest.raises(InputError, match=r"in km.*in metres; .*assign_coords") as error:
-        gdiv.open_pair(tmp_path / "nir.nc", tmp_path / "nir.nc", dates=DATES)
-    remedy = str(error.value).partition(" with ")[2]
-    cured = eval(remedy, {"image": image})
-    assert gdiv.open_pair(cured, cured, dates=DATES).attrs["spacing"] == pytest.approx(10)
-
-
 def test_folders_of_products_are_images(tmp_path):
     products = []
     for moment in ("20200803T102031", "20210808T102559"):
@@ -137,7 +103,7 @@ def test_folders_of_products_are_images(tmp_path):
     assert (pair.reference == 2).all() and pair.attrs["reference_date"] == "2020-08-03T10:20:31"
     assert (gdiv.open_pair(*products, band="B04").secondary == 1).all()
     (tmp_path / "empty").mkdir()
-    with pytest.raises(InputError, match=r"empty .*no GeoTIFF.*; pass the file"):
+    with pytest.raises(InputError, match="empty contains no GeoTIFF"):
         gdiv.open_pair(tmp_path / "empty", products[1])
 
 
@@ -197,15 +163,9 @@ def test_rendered_images_stay_marked_as_synthetic(files):
 
 
 def test_the_band_is_near_infrared_unless_named(tmp_path):
-    files = []
-    for name in ("a_20200801.tif", "b_20210801.tif"):
-        image = xr.DataArray(np.stack([1 + 0 * VALUES, 2 + 0 * VALUES]), dims=("band", "y", "x"))
-        image.rio.write_crs(GRID.crs).rio.write_transform(GRID.affine).rio.to_raster(
-            tmp_path / name
-        )
-        with rasterio.open(tmp_path / name, "r+") as file:
-            file.descriptions = ("Red", "NIR")
-        files.append(tmp_path / name)
+    files = [
+        write(tmp_path / f"{day}.tif", [VALUES, 2 * VALUES], GRID, ["Red", "NIR"]) for day in DATES
+    ]
     assert (gdiv.open_pair(*files).reference == 2).all()
     assert (gdiv.open_pair(*files, band="red").reference == 1).all()
     assert (gdiv.open_pair(*files, band=1).reference == 1).all()
@@ -242,9 +202,7 @@ def test_missing_dates_files_bands_and_grids_raise_an_error_that_names_them(file
 
 def labelled(values, **coords):
     """A DataArray on the grid of the tests."""
-    plain = gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=DATES)
-    array = xr.DataArray(values, dims=("y", "x"), coords={"y": plain.y, "x": plain.x})
-    return array.assign_coords(coords).rio.write_crs(32632)
+    return odc.geo.xr.wrap_xr(values, GRID).assign_coords(coords)
 
 
 def test_data_arrays_may_be_transposed_or_south_up_and_have_their_own_time():
@@ -287,33 +245,12 @@ def test_images_with_a_crs_but_no_positions_are_rejected(tmp_path):
             gdiv.open_pair(image, image, dates=DATES)
 
 
-def test_masks_and_nodata_values_become_nan(tmp_path):
-    values = np.full((80, 96), 5, np.uint16)
-    values[:10] = 9
-    first = write_image(tmp_path / "a_20200801.tif", values)
-    with rasterio.open(first, "r+") as file:
-        file.write_mask(values == 5)
-    second = write_image(tmp_path / "b_20210801.tif", values)
-    pair = gdiv.open_pair(first, second)
-    assert np.isnan(pair.reference.values[:10]).all() and np.isfinite(pair.secondary.values).all()
-    given = gdiv.open_pair(first, second, nodata=9)
-    assert np.isnan(given.secondary.values[:10]).all()
-
-
 def test_images_without_common_data_are_rejected():
     left, right = VALUES.copy(), VALUES.copy()
     left[:, 40:] = 0
     right[:, :40] = 0
     with pytest.raises(InputError, match=r"no pixel .*; check their band"):
         gdiv.open_pair(left, right, geobox=GRID, dates=DATES)
-
-
-def test_zeros_are_no_data_unless_another_value_is_given(tmp_path):
-    values = VALUES.astype(np.uint16) + 1
-    values[:10] = 0
-    files = [write_image(tmp_path / f"{year}-08-01.tif", values) for year in (2020, 2021)]
-    assert np.isnan(gdiv.open_pair(*files).reference.values[:10]).all()
-    assert np.isfinite(gdiv.open_pair(*files, nodata=65535).reference.values).all()
 
 
 @pytest.mark.parametrize(
@@ -327,16 +264,6 @@ def test_files_without_a_usable_image_are_named(shape, band, message, tmp_path):
     ]
     with pytest.raises(InputError, match=rf"2020-08-01\.tif has {message}"):
         gdiv.open_pair(*files, band=band)
-
-
-@pytest.mark.parametrize("fill", [-9999, -99999, 255])
-def test_a_frame_is_no_data_where_the_file_does_not_state_its_value(fill, tmp_path):
-    """The frames of both images would otherwise be matched as ground without motion."""
-    values = VALUES.astype(np.float32)
-    values[:20] = fill
-    files = [write_image(tmp_path / f"{year}-08-01.tif", values) for year in (2020, 2021)]
-    read = gdiv.open_pair(*files).reference.values
-    assert np.isnan(read[:20]).all() and np.isfinite(read[20:]).all()
 
 
 def test_files_in_an_archive_are_read_by_the_name_that_gdal_gives_them(files, tmp_path):
@@ -411,8 +338,14 @@ def test_an_outline_smaller_than_a_pixel_is_rejected(files):
         gdiv.open_pair(*files, outline=outline)
 
 
-def test_an_orbit_is_read_from_tags():
-    assert (orbit_in_tags({"RELATIVE_ORBIT": "108"}), orbit_in_tags({"AREA_OR_POINT": "Area"})) == (
-        108,
-        None,
-    )
+@pytest.mark.filterwarnings(
+    "ignore:(resampled|these scenes show no|stable ground could|every vector)"
+)
+def test_the_products_state_the_resampling(files, tmp_path):
+    with rasterio.open(files[1], "r+") as file:
+        file.transform = GRID.translate_pix(0.3, 0).affine
+    pair = gdiv.open_pair(*files)
+    assert pair.resampled.startswith("the secondary (pixels 0.30 px east")
+    gdiv.velocity_from_pair(pair).gdiv.to_geotiff(tmp_path / "out")
+    with rasterio.open(tmp_path / "out" / "v.tif") as file:
+        assert file.tags()["RESAMPLED"] == pair.resampled

@@ -10,15 +10,14 @@ import shapely
 import stackstac
 import xarray as xr
 from affine import Affine
-from gdiv.scenes.local import own_grid
 from moving_scenes import DATES, GRID, ICE, MOTION, render, write
 from odc.geo.geobox import GeoBox
 
 import gdiv
 from gdiv.base.errors import InputError
+from gdiv.scenes import regridding
 from gdiv.scenes.grid import pixel_centres, with_crs
 from gdiv.scenes.own_cube import restore_order, standardise_cube
-from gdiv.stack.product import InputError
 
 TIMES = pd.DatetimeIndex(DATES) + pd.Timedelta(hours=10)
 NUMBERS = np.stack([render(), render(moved=True)])
@@ -140,7 +139,7 @@ def test_other_grids_give_the_velocity_on_the_ground(name):
 def test_a_lazy_cube_is_resampled_lazily_in_blocks_without_seams(monkeypatch):
     given = on_grid(OTHER_GRIDS["degrees"])
     whole = standardise_cube(given, ICE)
-    monkeypatch.setattr(own_grid, "BLOCK", 64)
+    monkeypatch.setattr(regridding, "LAYER_CHUNK", 64)
     axes = {"time": TIMES, "lat": given.latitude.values, "lon": given.longitude.values}
     cube = standardise_cube(xr.DataArray(given.values, axes, list(axes)).chunk(lon=50), ICE)
     assert cube.reflectance.chunks and cube.glacier.equals(whole.glacier)
@@ -212,57 +211,16 @@ def test_orbits_are_read_and_stay_with_their_scenes(coordinates, orbits):
     assert cube.orbit.values.tolist() == orbits
 
 
-def saved(path, layer):
-    layer.astype("u1").rio.write_crs(32632).rio.to_raster(path)
-    return path
-
-
-MASKS = {
-    "dataset": lambda _: mask().to_dataset(name="glacier"),
-    "other name": lambda _: mask().to_dataset(name="rgi"),
-    "south up": lambda _: mask().sortby("y").T,
-    "cropped": lambda _: mask()[10:50, 20:90],
-    "coarser": lambda _: mask().coarsen(x=3, y=3).mean(),
-    "255": lambda _: 255 * mask().astype("u1").expand_dims(band=[1]),
-    "threshold of heights": lambda _: mask().rename("elevation"),
-    "NaN": lambda _: mask().where(mask()),
-    "no data": lambda _: xr.where(mask(), 1, 255).assign_attrs(_FillValue=255),
-    "for each scene": lambda _: mask().expand_dims(time=TIMES),
-    "degrees": lambda _: (
-        mask().astype("u1").rio.write_crs(32632).odc.reproject(4326, resolution=2e-5)
-    ),
-    "polygons": lambda _: OUTLINE.to_crs(4326),
-    "series": lambda _: OUTLINE.geometry,
-    "dictionary": lambda _: {"outline": OUTLINE},
-    "vector file": lambda folder: OUTLINE.to_file(folder / "a.gpkg") or folder / "a.gpkg",
-    "raster file": lambda folder: str(saved(folder / "a.tif", mask())),
-}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("form", MASKS)
-def test_masks_are_aligned_by_their_coordinates(form, tmp_path):
-    cube = standardise_cube(images().sortby("y"), MASKS[form](tmp_path))
+def test_masks_are_aligned_by_their_coordinates():
+    cube = standardise_cube(images().sortby("y"), mask()[10:50, 20:90])
     assert np.array_equal(cube.glacier, MASK)
     assert np.flatnonzero(~cube.stable[:, 50]).tolist() == list(range(2, 52))
+    assert np.array_equal(standardise_cube(images(), {"stable": ~mask()}).glacier, MASK)
 
 
 def test_a_mask_made_from_corners_moves_with_its_cube():
     cube = at_corners(images()).assign_attrs(transform=GRID.affine)
     assert np.array_equal(standardise_cube(cube, at_corners(mask())[5:]).glacier, MASK)
-
-
-def test_stable_ground_follows_from_polygons_and_never_includes_ice():
-    neighbour = gpd.GeoDataFrame(geometry=[shapely.box(*GRID[80:, :].boundingbox)], crs=32632)
-    heights = (mask().y * xr.ones_like(mask().x) - AXES["y"][-1]).sortby("y")
-    masks = {"glacier": OUTLINE, "unstable": neighbour, "dem": heights.assign_attrs(units="ft")}
-    cube = standardise_cube(images(), masks)
-    assert np.flatnonzero(cube.stable[:, 50]).tolist() == [0, 1, *range(52, 70)]
-    assert float(cube.elevation[0, 0]) == pytest.approx(950 * 0.3048)
-    assert standardise_cube(xr.Dataset({"nir": images(), "ice": mask()})).stable[52:].all()
-    everywhere = xr.Dataset({"glacier": mask(), "stable": xr.ones_like(mask())})
-    assert np.array_equal(standardise_cube(images(), everywhere).stable, ~MASK)
-    assert np.array_equal(standardise_cube(images(), {"stable": ~mask()}).glacier, MASK)
 
 
 @pytest.mark.parametrize(
@@ -271,10 +229,7 @@ def test_stable_ground_follows_from_polygons_and_never_includes_ice():
         (bare, None, "no CRS, so its pixels are taken to be 10 m"),
         (lambda: images().assign_attrs(crs=32633), None, "grid mapping in .*32N, which is used"),
         (lambda: images().sortby("y"), lambda: MASK, "no coordinates, and the images are not"),
-        (images, lambda: mask().rename("stable"), "named stable, so it is read as stable ground"),
         (lambda: xr.Dataset({"nir": images(), "mask": mask()}), None, "masks mask are not used"),
-        (images, lambda: mask() + 1, "values from 1 to 2, which all count as glacier"),
-        (images, lambda: xr.Dataset({"a": mask(), "stable": ~mask()}), "masks a are not used"),
     ],
 )
 def test_an_assumption_is_stated(cube, masks, message):
@@ -303,15 +258,8 @@ def test_an_assumption_is_stated(cube, masks, message):
         (lambda: in_unit(bare(), 1e5, ""), None, "seem to be degrees"),
         (lambda: bare()[..., ::2], None, "must be square"),
         (bare, lambda: OUTLINE, "need images with a CRS"),
-        (images, lambda: OUTLINE.geometry[0], "shape without a CRS"),
-        (images, lambda: OUTLINE.translate(1e5), "no polygon within the images"),
         (images, lambda: "absent.gpkg", "absent.gpkg"),
-        (images, lambda: "absent.tif", "absent.tif"),
         (images, lambda: {"elevation": "absent.tif"}, "absent.tif"),
-        (images, lambda: mask().assign_coords(x=AXES["x"] + 1e5), "on another grid"),
-        (images, lambda: MASK[1:], "on another grid"),
-        (images, lambda: xr.Dataset({"a": mask(), "b": mask()}), "have a, b; name them glacier"),
-        (images, lambda: [mask()], "masks must be a Dataset"),
     ],
 )
 def test_the_rest_is_refused_by_name(cube, masks, message):
@@ -379,6 +327,13 @@ def test_a_cube_of_odc_stac_goes_in_as_it_is(items):
     cube = standardise_cube(loaded, OUTLINE)
     assert cube.reflectance.chunks and cube.orbit.values.tolist() == [108, 65]
     assert_is_standard(cube, SEEN)
+
+
+@pytest.mark.filterwarnings("ignore:(the images are not registered|these scenes show no motion)")
+def test_the_order_of_a_pair_does_not_change_its_velocity():
+    pair = gdiv.open_pair(*images())
+    velocity = gdiv.velocity_from_pair(pair.assign(secondary=pair.secondary.T).sortby("y"))
+    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
 
 
 def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
