@@ -15,8 +15,8 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.catalog import Glacier
+from gdiv.scenes.archive_cube import load_bands
 from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.clearest import load_bands
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.scenes.item_files import adapt_to_items

@@ -83,7 +83,7 @@ def _find_sharp(layers: list[Layer]) -> Layer:
     """Find the first band whose pixels are not enlarged; Sentinel-2's own first has 60 m."""
     sizes: list[float] = []
     with open_raster(layers[0].link, any_format=True) as file:
-        centre = [(max(n // 2 - SIDE, 0), min(n // 2 + SIDE, n)) for n in file.shape]
+        centre = tuple((max(n // 2 - SIDE, 0), min(n // 2 + SIDE, n)) for n in file.shape)
         for layer in layers:
             sizes.append(measure_enlargement(file.read(layer.number, window=centre).real))
             if sizes[-1] == 1:

@@ -10,7 +10,7 @@ All sources describe their scenes in one *table of files*, with a row for each t
 ``band``           name of the band, or a key of `gdiv.scenes.sensors.CLASSES`
 ``link, number``   path or URL, and the number of the band in that file
 ``grid``           position of the stored pixels
-``nodata``         value without data; NaN to use the value or the mask of the file
+``nodata``         value without data that the file does not state, or NaN
 ``scale, offset``  reflectance is the number times the scale plus the offset
 ``void``           optional: the only value without data, in place of zero and `FILL_VALUES`
 ``scene``          identifier that the tiles of one acquisition share
@@ -28,13 +28,12 @@ from xml.sax.saxutils import escape
 import dask.array as da
 import numpy as np
 import pandas as pd
-import rasterio
 from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import grid_crs
-from gdiv.scenes.placing import ANY_PLANE, MAX_POSITION_ERROR, in_projection, map_pixels
+from gdiv.scenes.placing import ANY_PLANE, MAX_POSITION_ERROR, define_crs, in_projection, map_pixels
 from gdiv.scenes.rasters import LOCAL_OPTIONS, gdal_name, is_remote
 from gdiv.scenes.sensors import CLASSES
 
@@ -184,26 +183,29 @@ def _describe(file: File, grid: GeoBox) -> str:
         source=escape(VRT.format(grid=stored, position="", void=void, sources=sources)),
         error=MAX_POSITION_ERROR,
         stored=_format_transform(stored.affine),
-        stored_crs=escape(_define_crs(stored)),
+        stored_crs=escape(define_crs(stored)),
         transform=transform,
-        crs=escape(_define_crs(grid)),
+        crs=escape(define_crs(grid)),
     )
 
 
 def _select(file: File, options: str) -> str:
     """Write the sources of a VRT: one band, without the gaps that its file or its row states."""
-    gaps = "" if "void" in file else "<UseMaskBand>true</UseMaskBand>"
-    if not np.isnan(file["nodata"]):
-        gaps += f"<NODATA>{float(file['nodata'])}</NODATA>"
-    bands = {file["number"]: gaps}
+    number, nodata = file["number"], float(file["nodata"])
+    if np.isnan(nodata):
+        bands = {number: "<UseMaskBand>true</UseMaskBand>"}
+    else:
+        bands = {number: f"<NODATA>{nodata}</NODATA>"}
+        if "void" not in file:  # GDAL then ignores the mask, so its gaps are drawn over the band
+            bands[f"mask,{number}"] = "<NODATA>255</NODATA><ScaleRatio>0</ScaleRatio>"
     if file["band"] == "udm2":  # the band of snow is drawn over that of clear ground
         bands[CLASSES["udm2"].snow] = "<NODATA>0</NODATA><ScaleRatio>2</ScaleRatio>"
     # stackstac takes braces in a link for fields of a format.
     name = escape(gdal_name(file["link"]), {"{": "&#123;", "}": "&#125;"})
     resampling = "nearest" if file["band"] in CLASSES else "average"
     return "".join(
-        SOURCE.format(name=name, number=number, options=options + own, resampling=resampling)
-        for number, own in bands.items()
+        SOURCE.format(name=name, number=band, options=options + own, resampling=resampling)
+        for band, own in bands.items()
     )
 
 
@@ -219,12 +221,3 @@ def _can_cut(mapping: Affine, file: File) -> bool:
     is_same = is_whole and mapping.a == mapping.e == 1
     is_overview = is_remote(file["link"]) and min(mapping.a, mapping.e) >= 2
     return is_same or is_overview or file["band"] in CLASSES
-
-
-def _define_crs(grid: GeoBox) -> str:
-    """Define the CRS of a grid, whose longitudes may run beyond 180 degrees."""
-    crs = grid_crs(grid)
-    west, _, east, _ = grid.extent.boundingbox
-    if crs.geographic and max(-west, east) > 180:
-        return f"{rasterio.CRS.from_wkt(crs.to_wkt()).to_proj4()} +lon_wrap={(west + east) / 2:f}"
-    return crs.to_wkt()

@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 import numpy as np
+import rasterio
 from affine import Affine
 from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
@@ -132,6 +133,15 @@ def _has_true_scale(crs: CRS, longitude: float, latitude: float) -> bool:
     factors = Proj(crs.proj).get_factors(longitude, latitude)
     error = max(abs(factors.meridional_scale - 1), abs(factors.parallel_scale - 1))
     return not error > MAX_SCALE_ERROR
+
+
+def define_crs(grid: GeoBox) -> str:
+    """Define the CRS of a grid for a warp of GDAL; its longitudes may run beyond 180 degrees."""
+    crs = grid_crs(grid)
+    west, _, east, _ = grid.extent.boundingbox
+    if crs.geographic and max(-west, east) > 180:
+        return f"{rasterio.CRS.from_wkt(crs.to_wkt()).to_proj4()} +lon_wrap={(west + east) / 2:f}"
+    return crs.to_wkt()
 
 
 def in_projection(grid: GeoBox, target: GeoBox) -> GeoBox:

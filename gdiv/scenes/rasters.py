@@ -283,7 +283,8 @@ def _list_variables(path: Path, name: str) -> list[Layer]:
         data = placed.data
         time = find_time(data)
         if time is not None:
-            data = data.assign_coords(time=data[time].copy(data=parse_times(data[time])).variable)
+            times = parse_times(data[time]).reshape(data[time].shape)
+            data = data.assign_coords(time=(data[time].dims, times))
         images = [key for key in images if {"y", "x"} == set(data[key].dims[-2:])]
         if not images:
             raise InputError(
@@ -367,7 +368,9 @@ def find_frames(link: str, numbers: Sequence[int]) -> list[float]:
 
 
 def _read_window(file: DatasetReader, number: int, window: Window) -> Any:
-    return file.read(number, window=window)
+    """Read a window with NaN for the gaps that its file states, which are no frame."""
+    numbers = file.read(number, window=window, masked=True, out_dtype=np.float64)
+    return numbers.filled(np.nan)
 
 
 def check_pixels(link: str, numbers: Sequence[int], window: Window) -> list[Any]:

@@ -23,8 +23,8 @@ from gdiv.base.errors import InputError, listed
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.access import bucket_options, find_bucket
 from gdiv.scenes.downloads import refuse_password
-from gdiv.scenes.grid import LAYER_CHUNK, crs_name, grid_crs
-from gdiv.scenes.placing import ANY_PLANE, KERNEL, MAX_POSITION_ERROR, cover, map_pixels
+from gdiv.scenes.grid import LAYER_CHUNK, crs_name
+from gdiv.scenes.placing import ANY_PLANE, KERNEL, MAX_POSITION_ERROR, cover, define_crs, map_pixels
 from gdiv.scenes.rasters import DRIVERS, gdal_options, is_remote, open_with
 
 #: GDAL settings: read a CRS beside a file, and use the coordinates of netCDF as they are stored.
@@ -166,13 +166,14 @@ def regrid(values: Any, own: GeoBox, grid: GeoBox, resampling: Resampling) -> An
         with memory.open("GTiff", **layout) as file:
             file.write(np.asarray(values[window], np.float32), 1)
         options = {"resampling": resampling, "tolerance": MAX_POSITION_ERROR} | _position(grid)
+        options["src_crs"] = define_crs(own[window])  # GeoTIFF would lose the range of longitudes
         with memory.open() as file, WarpedVRT(file, **options) as warped:
             return warped.read(1)
 
 
 def _position(grid: GeoBox) -> dict[str, Any]:
     size = {"width": grid.width, "height": grid.height}
-    return {"crs": grid_crs(grid).to_wkt(), "transform": grid.affine} | size
+    return {"crs": define_crs(grid), "transform": grid.affine} | size
 
 
 def describe_resampling(grid: GeoBox) -> str:

@@ -45,7 +45,7 @@ def test_a_named_band_leaves_further_layers_out(layer, tmp_path):
     assert_shows(open_folder(tmp_path), IMAGE, OTHER)
     FURTHER[layer](tmp_path / "undated.tif")
     assert_shows(open_folder(tmp_path, bands="B8"), IMAGE)
-    assert_shows(open_folder(tmp_path, bands=["red", "nir"]), OTHER, IMAGE)
+    assert_shows(open_folder(tmp_path, bands=["red", "B8"]), OTHER, IMAGE)
 
 
 @pytest.mark.parametrize("layer", ["one unnamed band", "palette", "no CRS"])

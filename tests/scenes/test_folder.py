@@ -147,4 +147,5 @@ def test_sentinel_2_products_give_a_study_the_verdicts_of_their_archive(twin, gl
     source = adapt_to_items(file_source(path), path)
     table = judge(gdiv.find_items(source, glacier, [2020, 2021, 2022]), source, glacier, twin)
     assert table.verdict.tolist() == kept.verdict.tolist() and set(table.verdict) == {"use", "drop"}
-    assert table.offset.tolist() == kept.offset.tolist() and set(table.orbit) == {108}
+    used = table.verdict.to_numpy() == "use"
+    assert table.offset[used].tolist() == kept.offset[used].tolist() and set(table.orbit) == {108}

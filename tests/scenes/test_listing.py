@@ -20,7 +20,7 @@ def print_fates(folder, capsys):
     """Run ``gdiv items``; return the scenes, and the printed fate of each other file."""
     assert main(["items", str(folder)]) == 0
     fates = {}
-    for fate, lines in re.findall(r"(.+):((?:\n  \S+)+)", capsys.readouterr().out):
+    for fate, lines in re.findall(r"(.+):((?:\n  .+)+)", capsys.readouterr().out):
         fates |= dict.fromkeys(lines.split(), fate)
     return describe(folder).id.tolist(), fates
 
@@ -132,9 +132,7 @@ def test_an_early_sentinel_product_has_its_date_in_its_folder(tmp_path):
     products = []
     for day in ("20150803", "20160813"):
         product = f"S2A_OPER_PRD_MSIL1C_PDMC_20161201T010101_R108_V{day}T102559_{day}T102559.SAFE"
-        write(
-            tmp_path / product / "S2A_OPER_MSI_L1C_TL_SGS__20161130T010101_A000640_T32TLR_B08.tif"
-        )
+        write(tmp_path / product / "S2A_OPER_MSI_L1C_TL_20161130T010101_T32TLR_B08.tif")
         products.append(tmp_path / product)
     assert_both_read(tmp_path, products, ["2015-08-03T10:25:59", "2016-08-13T10:25:59"], (108, 108))
 
@@ -143,7 +141,7 @@ def test_an_early_sentinel_product_has_its_date_in_its_folder(tmp_path):
     "text",
     [
         "file,date,orbit\né.tif,03.08.2020,R065\nsub/b.tif,13 Aug 2021,-",
-        "My scenes\n\nFile name;Acquisition date;Rel. orbit\nE\u0301;03/08/2020;65,0\nb;13/08/2021;",
+        "Scenes\n\nFile name;Acquisition date;Rel. orbit\nE\u0301;03/08/2020;65,0\nb;13/08/2021;",
         "Image\tDate (UTC)\tTrack\n./é.tif\t8/3/2020\t65\nC:\\data\\sub\\b.tif\t8/13/2021",
         "file,date,orbit\n/home/a/é.tif,2020-08-03,65\nsub/,2021-08-13\nÉ,2020-08-03,65",
         "workbook",
