@@ -33,7 +33,14 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import grid_crs
-from gdiv.scenes.placing import ANY_PLANE, MAX_POSITION_ERROR, define_crs, in_projection, map_pixels
+from gdiv.scenes.placing import (
+    ANY_PLANE,
+    MAX_POSITION_ERROR,
+    define_crs,
+    in_projection,
+    kernel_scales,
+    map_pixels,
+)
 from gdiv.scenes.rasters import LOCAL_OPTIONS, gdal_name, is_remote
 from gdiv.scenes.sensors import CLASSES
 
@@ -70,6 +77,7 @@ rasterXSize="{grid.width}" rasterYSize="{grid.height}">{position}
 <VRTRasterBand subClass="VRTWarpedRasterBand" dataType="Float32" band="1"/>
 <GDALWarpOptions><ResampleAlg>{resampling}</ResampleAlg><WorkingDataType>Float32</WorkingDataType>
 <Option name="INIT_DEST">{void}</Option><SourceDataset>{source}</SourceDataset>
+<Option name="XSCALE">{XSCALE}</Option><Option name="YSCALE">{YSCALE}</Option>
 <BandList><BandMapping src="1" dst="1">
 <SrcNoDataReal>{void}</SrcNoDataReal></BandMapping></BandList>
 <Transformer><ApproxTransformer><MaxError>{error}</MaxError><BaseTransformer><GenImgProjTransformer>
@@ -186,6 +194,7 @@ def _describe(file: File, grid: GeoBox) -> str:
         stored_crs=escape(define_crs(stored)),
         transform=transform,
         crs=escape(define_crs(grid)),
+        **kernel_scales(stored, grid),
     )
 
 

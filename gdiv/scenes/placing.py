@@ -144,6 +144,21 @@ def define_crs(grid: GeoBox) -> str:
     return crs.to_wkt()
 
 
+def kernel_scales(stored: GeoBox, grid: GeoBox) -> dict[str, float]:
+    """Find GDAL's options for the width of a kernel: the size of stored pixels in those of a grid.
+
+    GDAL would estimate it for each block, which leaves seams and blurs narrow blocks.
+    """
+    own, wanted = grid_crs(stored), grid_crs(grid)
+    centre = wanted.transformer_to_crs(own)(*grid.affine @ (grid.width / 2, grid.height / 2))
+    pixel = stored.affine
+    x = centre[0] + np.array([0, pixel.a, pixel.b])
+    y = centre[1] + np.array([0, pixel.d, pixel.e])
+    columns, rows = ~grid.affine @ own.transformer_to_crs(wanted)(x, y)
+    sizes = np.hypot(columns[1:] - columns[0], rows[1:] - rows[0])
+    return dict(zip(("XSCALE", "YSCALE"), np.fmin(sizes, 1).tolist(), strict=True))
+
+
 def in_projection(grid: GeoBox, target: GeoBox) -> GeoBox:
     """Give a grid the CRS of another, if they are halves of a UTM zone or two names of one CRS."""
     crs, wanted = grid_crs(grid), grid_crs(target)

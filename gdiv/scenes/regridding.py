@@ -24,7 +24,15 @@ from gdiv.pixels.arrays import Image
 from gdiv.scenes.access import bucket_options, find_bucket
 from gdiv.scenes.downloads import refuse_password
 from gdiv.scenes.grid import LAYER_CHUNK, crs_name
-from gdiv.scenes.placing import ANY_PLANE, KERNEL, MAX_POSITION_ERROR, cover, define_crs, map_pixels
+from gdiv.scenes.placing import (
+    ANY_PLANE,
+    KERNEL,
+    MAX_POSITION_ERROR,
+    cover,
+    define_crs,
+    kernel_scales,
+    map_pixels,
+)
 from gdiv.scenes.rasters import DRIVERS, gdal_options, is_remote, open_with
 
 #: GDAL settings: read a CRS beside a file, and use the coordinates of netCDF as they are stored.
@@ -167,6 +175,7 @@ def regrid(values: Any, own: GeoBox, grid: GeoBox, resampling: Resampling) -> An
             file.write(np.asarray(values[window], np.float32), 1)
         options = {"resampling": resampling, "tolerance": MAX_POSITION_ERROR} | _position(grid)
         options["src_crs"] = define_crs(own[window])  # GeoTIFF would lose the range of longitudes
+        options |= kernel_scales(own, grid)
         with memory.open() as file, WarpedVRT(file, **options) as warped:
             return warped.read(1)
 

@@ -11,10 +11,10 @@ import numpy as np
 
 from gdiv.base.errors import counted
 from gdiv.scenes.bands import BY_NUMBER, Row, add_frames, group_by
-from gdiv.scenes.fetch import read_now
 from gdiv.scenes.listing import LEFT_OUT
+from gdiv.scenes.load import FILL_VALUES, hide_voids
 from gdiv.scenes.placing import SIMILAR
-from gdiv.scenes.rasters import DamageError
+from gdiv.scenes.rasters import open_raster
 
 #: Tile of Sentinel-2 or HLS, or path and row of Landsat, in a name.
 TILE = re.compile(r"(?<![a-z0-9])(t?\d\d[c-x][a-z]{2}|\d{6})(?![a-z0-9])", re.I)
@@ -57,11 +57,15 @@ def _are_tiles(rows: list[Row]) -> bool:
     if len({TILE.sub("", row["id"]) for row in rows}) == 1:
         return True
     add_frames(rows)
-    grid = rows[0]["metric"].zoom_to(FOOTPRINT)
-    try:
-        shown = [np.isfinite(read_now(row, grid)) for row in rows]
-    except DamageError:  # the check of all pixels leaves that file out
-        return True
+    shown = []
+    for row in rows:
+        try:
+            with open_raster(row["link"]) as file:
+                numbers = file.read(row["number"], out_shape=(FOOTPRINT, FOOTPRINT), masked=True)
+        except OSError:  # the check of all pixels leaves this file out
+            continue
+        voids = [0, *FILL_VALUES, row["nodata"]]
+        shown.append(np.isfinite(hide_voids(numbers.filled(0), voids)))
     return all((one != other).mean() > DIFFERENT for one, other in combinations(shown, 2))
 
 

@@ -99,6 +99,13 @@ def test_positions_are_exact_along_a_wide_image_in_degrees(tmp_path):
     assert measure_offset(pair.secondary, pair.crs) < 0.005
 
 
+def test_a_narrow_strip_is_not_blurred(tmp_path):
+    """GDAL would take the window around the turned strip for a sign of finer pixels."""
+    strip = other("EPSG:32632", 10, shape=(8, 90))
+    pair = gdiv.open_pair(*write_pair(tmp_path, (strip, other("EPSG:32632", 10, turn=30))))
+    assert abs(pair.secondary - pair.reference).median() < 5
+
+
 @pytest.mark.filterwarnings("error:resampled the")
 @pytest.mark.parametrize("kind", UNCHANGED)
 def test_pixels_that_coincide_are_not_resampled(kind, tmp_path):
