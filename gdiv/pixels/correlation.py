@@ -53,6 +53,8 @@ RESOLVED = 0.7
 ROWS = 8
 #: Pixels of a patch that fit into the remaining registers.
 PIXELS = 4
+#: Values of a volume that are processed at once; they and a few copies stay in the cache.
+SLAB = 2**17
 #: Polynomials of the four weights of Keys's cubic interpolation.
 KEYS = np.array([[-1, 2, -1, 0], [3, -5, 0, 2], [-3, 4, 1, 0], [1, -1, 0, 0]]) / 2
 
@@ -81,15 +83,9 @@ class Correlator:
         """
         own, own_scale = self._prepared(first)
         other, other_scale = self._prepared(second)
-        count, whole = len(shifts), np.floor(shifts)
-        reach = int(np.abs(shifts).max()) + 2
-        side = 2 * reach + 1
-        starts = whole.astype(np.intp) + reach - 1
-        # Weight of each whole shift in each of those that are wanted.
-        taps = np.zeros((side, count + LANES), np.float32)
-        taps[starts + np.arange(4)[:, None], np.arange(count)] = (
-            KEYS @ np.vander(shifts - whole, 4).T
-        )
+        starts, taps = _interpolation(shifts)
+        count, side = len(shifts), len(taps)
+        reach = side // 2
         beyond = reach + PATCH + LANES
         padded = cv2.copyMakeBorder(other, reach, beyond, reach, beyond, cv2.BORDER_CONSTANT)
         table = side + -side % ROWS, side + -side % REGISTER
@@ -105,6 +101,10 @@ class Correlator:
 
     def sum_pairs(self, pairs: Sequence[Any], speeds: Series, square: float) -> Image:
         """Sum some pairs (first, second, interval) at some speeds, in a wide window."""
+        return add_neighbours(self.sum_narrowly(pairs, speeds, square), self._numbers)
+
+    def sum_narrowly(self, pairs: Sequence[Any], speeds: Series, square: float = 0.0) -> Image:
+        """Sum them in the window of `add`."""
 
         def correlate(part: Sequence[Any]) -> Image:
             volume = np.zeros((self._numbers.max() + 1, len(speeds), len(speeds)), np.float32)
@@ -112,11 +112,13 @@ class Correlator:
                 self.add(volume, first, second, speeds * interval, square)
             return volume
 
+        # Both parts need the same scenes at the same time, and would each prepare them.
+        list(in_parallel(self._prepared, sorted({scene for pair in pairs for scene in pair[:2]})))
         # Always two parts, so that the sum does not depend on the number of threads.
         volume, *others = in_parallel(correlate, [pairs[::2], pairs[1::2]][: 1 + (len(pairs) > 1)])
         for other in others:
             volume += other
-        return add_neighbours(volume, self._numbers)
+        return volume
 
     def total(self, pairs: Sequence[Any], speeds: Series, square: float) -> Image:
         """Return `sum_pairs`, less the median of each patch.
@@ -132,6 +134,19 @@ class Correlator:
             return volume
         weights = CubicSpline(fewer, np.eye(len(fewer)))(speeds).astype(np.float32)
         return weights @ (volume @ weights.T.copy())
+
+
+def _interpolation(shifts: Series) -> tuple[Numbers, Image]:
+    """Find the first whole shift that each wanted one needs, and the weights (whole, wanted)."""
+    reach = int(np.abs(shifts).max()) + 2
+    # The outermost whole shifts have a weight below 0.08, and only in the outermost wanted ones.
+    # Those beside them stand in, if that saves a row and a column of the kernel's blocks.
+    reach -= 2 * reach % ROWS == 0
+    whole = np.floor(shifts)
+    needed = (whole.astype(np.intp) + reach + np.arange(-1, 3)[:, None]).clip(0, 2 * reach)
+    taps = np.zeros((2 * reach + 1, len(shifts) + LANES), np.float32)
+    np.add.at(taps, (needed, np.arange(len(shifts))), KEYS @ np.vander(shifts - whole, 4).T)
+    return np.minimum(needed[0], len(taps) - len(KEYS)), taps
 
 
 def _with_scale(image: Image, patches: Mask) -> tuple[Image, Any]:
@@ -250,7 +265,16 @@ def add_neighbours(volume: Image, numbers: Numbers) -> Image:
     own, y, x = np.nonzero(around >= 0)
     taps = np.array([NEIGHBOUR, 1, NEIGHBOUR], np.float32)
     matrix = sparse.csr_array((taps[y] * taps[x], (own, around[own, y, x])))
-    return (matrix @ volume.reshape(len(volume), -1)).reshape(volume.shape)
+    flat = volume.reshape(len(volume), -1)
+    widened = np.empty_like(flat)
+    in_slabs(lambda slab: np.copyto(widened[slab], matrix[slab] @ flat), volume)
+    return widened.reshape(volume.shape)
+
+
+def in_slabs(function: Callable[[slice], None], volume: Image) -> None:
+    """Call a function with a few patches of a volume at a time, on all threads."""
+    step = SLAB // volume[0].size + 1
+    list(in_parallel(function, [slice(n, n + step) for n in range(0, len(volume), step)]))
 
 
 def find_peaks(volume: Image) -> tuple[Image, Image]:

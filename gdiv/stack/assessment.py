@@ -6,11 +6,11 @@ from typing import NamedTuple
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL
+from gdiv.pixels.cells import CELL, ICE
 from gdiv.pixels.equations import Equations
 from gdiv.stack.cross_validation import Check
 from gdiv.stack.false_motion import find_counterflow, find_slow_edges
-from gdiv.stack.pairing import ANNUAL, LAG_CLASSES
+from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair
 from gdiv.stack.rivals import may_be_misplaced, rival_variance
 from gdiv.stack.scenes import Brightness
 from gdiv.stack.seasons import Span
@@ -77,9 +77,9 @@ class Measures(NamedTuple):
 def measure_solution(state: Solution) -> Measures:
     """Fit all pairs once more, to find how firmly they hold the solution."""
     stack = state.stack
-    support = state.support(stack.pairs)
     rivals = rival_variance(state)  # before the equations take their memory
-    system, gradients, counts = _gather(state)
+    system, gradients, counts, scores = _gather(state)
+    support = state.support(stack.pairs, scores)
     longest = max(pair.lag for pair in stack.pairs)
     long_pairs = [pair for pair in stack.pairs if pair.lag == longest]
     staying = correlate_in_place(stack.cells, state.registered, long_pairs)
@@ -148,15 +148,17 @@ def _is_supported(state: Solution, support: Support, check: Check) -> Mask:
     return supported & check.passed
 
 
-def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
-    """Fit all pairs once more; add their equations by lag class and scene, and count them."""
+def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image], dict[Pair, Image]]:
+    """Fit all pairs; add their equations by lag class and scene, count them, and score the ice."""
     stack, cells = state.stack, state.stack.cells
     nothing = Equations.zeros((cells.count,))
     lags = [nothing] * len(LAG_CLASSES)
     by_scene = [nothing] * len(stack.scenes.years)
     strongest = state.weights.max(0)
     counts: dict[Span, Image] = {}
+    scores, on_ice = {}, cells.patches[:, 0] == ICE
     for pair, fit in state.fit(stack.pairs, STILL_X):
+        scores[pair] = fit.score * on_ice
         weight, span = state.weights[pair.lag], stack.span_of(pair)
         own = fit.moving.chain(pair.interval)
         lags[pair.lag] += own
@@ -173,4 +175,4 @@ def _gather(state: Solution) -> tuple[System, Image, dict[Span, Image]]:
         counts[span] = counts.get(span, 0) + fit.seen.astype(np.float32)
     lags = [state.weigh(each, lag) for lag, each in enumerate(lags)]
     gradients = np.array([state.along_margin(each).right for each in by_scene])
-    return System(state, lags), gradients, counts
+    return System(state, lags), gradients, counts, scores

@@ -90,13 +90,13 @@ def _solve_missing(
     problem: Problem, stored: set[str] | None, part: Part
 ) -> tuple[str, Block | None, Losses]:
     """Name a block, and solve it unless it is stored. Without a store it needs no name."""
-    # The list hands over the only reference, so that the solver can free the bands.
-    loaded = [part.load()]
-    name = "" if stored is None else name_block(problem, *loaded[0])
-    if stored and name in stored:
-        return name, None, part.losses
-    return_freed_memory()  # of the threads that have read the scenes
     with single_blas_thread():  # on busy cores, its threads spin for longer than they work
+        # The list hands over the only reference, so that the solver can free the bands.
+        loaded = [part.load()]
+        name = "" if stored is None else name_block(problem, *loaded[0])
+        if stored and name in stored:
+            return name, None, part.losses
+        return_freed_memory()  # of the threads that have read the scenes
         block = solve_block(problem, loaded.pop())
     return_freed_memory()
     return name, block, part.losses

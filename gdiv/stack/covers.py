@@ -18,7 +18,7 @@ import cv2
 import numpy as np
 import numpy.typing as npt
 
-from gdiv.base.parallel import in_parallel
+from gdiv.base.parallel import in_parallel, side_by_side
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, pool, quantile_of_scenes
 from gdiv.pixels.contrast import log_brightness
@@ -117,8 +117,8 @@ def mask_passing_edges(images: Image) -> None:
     pixels = (image[np.isfinite(image)][::THINNING] for image in sample)
     usual = np.median([np.median(log_brightness(each)) for each in pixels])
     levels = list(in_parallel(partial(_to_levels, usual=usual), sample))
-    bare = _bare_surface(levels)
-    limit = np.maximum(EDGES.weakest / EDGES.unit, EDGES.stronger * _usual_step(levels))
+    bare, step = side_by_side(partial(_bare_surface, levels), partial(_usual_step, levels))
+    limit = np.maximum(EDGES.weakest / EDGES.unit, EDGES.stronger * step)
     margin = np.ones((2 * EDGES.margin + 1,) * 2, np.uint8)
 
     def mask(image: Image) -> None:

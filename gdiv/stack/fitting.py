@@ -162,6 +162,9 @@ class Scores:
         self.total[pair.lag] += fit.score
         self.count[pair.lag] += 1
 
+    def __add__(self, other: "Scores") -> "Scores":
+        return Scores(self.total + other.total, self.count + other.count)
+
     def weights(self, stack: Stack, velocity: Image, local: Image) -> Image:
         """Weigh each lag class, (lags, cells), by the part of its fit that is no chance.
 

@@ -11,6 +11,7 @@ from scipy import ndimage
 
 from gdiv.pixels.arrays import Mask
 from gdiv.pixels.cells import CELL, WINDOW
+from gdiv.stack.drift import visible_ground
 from gdiv.stack.fitting import Stack
 from gdiv.stack.pairing import Pairs, at_most, typical_interval
 from gdiv.stack.reach import PROBES, Plan, searched_pairs, to_cells
@@ -36,7 +37,7 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     searched = at_most(searched_pairs(pairs)[plan.lag], PROBES.pairs)
     interval = typical_interval(searched)
     if is_pair:
-        registration = place_scenes(scenes, pairs, settings.known_shift)
+        registration = place_scenes(scenes, pairs, visible_ground(scenes), settings.known_shift)
     else:
         registration = _register_outside(replace(scenes, ice=outside), pairs, interval)
     scenes = replace(scenes, ice=outside)

@@ -7,6 +7,7 @@ a narrow tongue and a fast outlet.
 """
 
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Any, NamedTuple
 
 import cv2
@@ -165,32 +166,47 @@ class Prior:
     def __init__(self, cells: Cells, valley: Valley, physics: bool) -> None:
         self.cells = cells
         self.valley = valley
+        self._physics = physics
         if not physics:
             flat = np.ones_like(valley.pixel_profile)
             self.valley = valley._replace(profile=np.ones(cells.count), pixel_profile=flat)
+
+    @cached_property
+    def _rows(self) -> Any:
+        cells = self.cells
         slopes, curvatures = (
             differences(cells.numbers, cells.zones, each) for each in (SLOPES, CURVATURES)
         )
-        widths = np.maximum(valley.half_width / CELL, 1)
+        widths = np.maximum(self.valley.half_width / CELL, 1)
         lengths = _mean_of_rows(curvatures) @ widths
         smoothness = [
             WEIGHTS.slope**0.5 * slopes,
             WEIGHTS.curvature**0.5 * sparse.diags_array(lengths) @ curvatures,
         ]
         flattened = sparse.vstack(smoothness) @ sparse.diags_array(1 / self.valley.profile)
-        rows = [sparse.kron(flattened, np.eye(2))]
-        if physics:
+        parts = [sparse.kron(flattened, np.eye(2))]
+        if self._physics:
             gradient = [differences(cells.numbers, cells.zones, [n]) for n in (ALONG_X, ALONG_Y)]
-            rows.append(self._divergence(*gradient))
-        self._rows = sparse.vstack(rows, "csr")
-        self._rows.eliminate_zeros()
-        self._means = _mean_of_rows(self._rows)
-        #: The velocity is a sum of these columns. The rows would smooth anything finer away, and a
-        #: quarter of the unknowns is solved many times faster.
-        self.basis = sparse.kron(
-            sparse.diags_array(self.valley.profile) @ cells.from_knots, np.eye(2), "csr"
-        )
-        self.basis.eliminate_zeros()
+            parts.append(self._divergence(*gradient))
+        rows = sparse.vstack(parts, "csr")
+        rows.eliminate_zeros()
+        return rows
+
+    @cached_property
+    def _means(self) -> Any:
+        return _mean_of_rows(self._rows)
+
+    @cached_property
+    def basis(self) -> Any:
+        """Columns of which the velocity is a sum.
+
+        The rows would smooth anything finer away, and a quarter of the unknowns is solved many
+        times faster.
+        """
+        profiles = sparse.diags_array(self.valley.profile) @ self.cells.from_knots
+        basis = sparse.kron(profiles, np.eye(2), "csr")
+        basis.eliminate_zeros()
+        return basis
 
     def _divergence(self, along_x: Any, along_y: Any) -> Any:
         divergence = sparse.kron(along_x, [[1, 0]]) + sparse.kron(along_y, [[0, 1]])

@@ -17,7 +17,7 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, PATCH, blur, number_cells, pool
 from gdiv.pixels.compilation import f32
 from gdiv.pixels.contrast import VARIANCE
-from gdiv.pixels.correlation import Correlator
+from gdiv.pixels.correlation import Correlator, in_slabs
 from gdiv.pixels.semi_global import sum_along_paths
 from gdiv.stack.pairing import ANNUAL, Pairs, at_most, typical_interval
 from gdiv.stack.scenes import Scenes
@@ -85,17 +85,21 @@ class Searcher:
         speeds = np.linspace(-fastest, fastest, 2 * count + 1)
         interval = typical_interval(pairs)
         moving = self._scores(pairs, speeds)
-        reverse = moving[:, ::-1, ::-1].clip(0)
         between_seasons = pairs[0].lag >= ANNUAL
         # Within a season, what stays in place cannot be removed, but it fits the reverse as well.
         part = (SEARCH.reverse if between_seasons else 1) * self._stationary
-        cost: Image = f32(part) * reverse - moving
-        moving -= reverse  # in place, since these volumes set the peak of the memory
-        del reverse
+        cost = np.empty_like(moving)
+
+        def subtract_reverse(slab: slice) -> None:
+            reverse = moving[slab, ::-1, ::-1].clip(0)
+            cost[slab] = f32(part) * reverse - moving[slab]
+            moving[slab] -= reverse
+
+        in_slabs(subtract_reverse, moving)
         if self._stationary and between_seasons:
             self._add_plain(cost, pairs, speeds, interval)
         if short:
-            cost -= self._evidence_within_seasons(short, speeds, moving)
+            self._add_short(cost, short, speeds, moving)
         change = SEARCH.change * interval * fastest / count
         total = sum_along_paths(cost, self._numbers, f32(change), f32(SEARCH.jump))
         # Without any evidence, the slowest candidate wins.
@@ -133,31 +137,41 @@ class Searcher:
         sample = np.sort(total[:, ::every, ::every].reshape(len(total), -1))
         middle = sample[:, [sample.shape[1] // 2]]
         noise = np.sqrt(np.pi / 2) * np.abs(sample - middle).mean(1)
-        total -= middle[..., None]
-        total /= (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)[:, None, None]
+        noise = (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)
+
+        def standardise(slab: slice) -> None:
+            total[slab] -= middle[slab, None]
+            total[slab] /= noise[slab, None, None]
+
+        in_slabs(standardise, total)
         return total
 
-    def _evidence_within_seasons(self, pairs: Pairs, speeds: Series, long: Image) -> Image:
-        """Square the gain of short pairs over the reverse, so that chance adds little.
+    def _add_short(self, cost: Image, pairs: Pairs, speeds: Series, long: Image) -> None:
+        """Add the gain of short pairs over the reverse; it is squared, so chance adds little.
 
         Their peak is wide, but it tells which of the regular crevasses of a field is the same one.
         """
         gain = self.correlate(pairs, speeds)
-        gain = gain - gain[:, ::-1, ::-1]
-        noise = gain.std((1, 2), keepdims=True)
-        gain /= noise + f32(SEARCH.short_floor * np.median(noise) + 1e-6)
-        gain *= gain.clip(0)
-        # Only peaks of the `long` pairs gain, or the noise of short ones would move still ice.
-        gain *= long.clip(0, SEARCH.peak)
-        gain *= f32(SEARCH.short / SEARCH.peak)
-        return gain
+        noise = np.empty((len(gain), 1, 1), np.float32)
+
+        def subtract_reverse(slab: slice) -> None:
+            gain[slab] = gain[slab] - gain[slab, ::-1, ::-1]
+            noise[slab] = gain[slab].std((1, 2), keepdims=True)
+
+        def add(slab: slice) -> None:
+            squared = (gain[slab] / noise[slab]).clip(0) ** 2
+            # Only peaks of the `long` pairs gain, or the noise of short ones would move still ice.
+            squared *= long[slab].clip(0, SEARCH.peak)
+            cost[slab] -= f32(SEARCH.short / SEARCH.peak) * squared
+
+        in_slabs(subtract_reverse, gain)
+        noise += f32(SEARCH.short_floor * np.median(noise) + 1e-6)
+        in_slabs(add, gain)
 
     def _add_plain(self, cost: Image, pairs: Pairs, speeds: Series, interval: float) -> None:
         near = np.flatnonzero(np.abs(speeds) * interval <= SEARCH.plain_reach)
-        volume = np.zeros((len(cost), len(near), len(near)), np.float32)
         pairs = at_most(pairs, SEARCH.plain_pairs)
-        for i, j, own, *_ in pairs:
-            self._plain.add(volume, i, j, speeds[near] * own)
+        volume = self._plain.sum_narrowly(pairs, speeds[near])
         # A window holds about a hundred independent pixels.
         score = volume.clip(0) * f32(10 / len(pairs) ** 0.5)
         peak = score.max((1, 2), keepdims=True) + 1e-6

@@ -20,11 +20,11 @@ all pairs, plus a prior, by Gauss-Newton steps. `one_block.py` has the stages ar
 import logging
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
-from functools import cached_property, partial
+from functools import cached_property, partial, reduce
 
 import numpy as np
 
-from gdiv.base.parallel import side_by_side
+from gdiv.base.parallel import in_parallel, side_by_side
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, pool
 from gdiv.pixels.equations import Equations, Subspace
@@ -49,6 +49,8 @@ from gdiv.stack.two_layers import STILL_X, TERMS, Fit
 
 #: Part of the information across a wall that is dropped; the rest keeps a solution.
 RIM = 0.99
+#: Parts of the pairs that threads fit at once. Their number is fixed, so that the sum is the same.
+PARTS = 4
 report = logging.getLogger(__name__).info
 
 
@@ -154,10 +156,13 @@ class Solution:
             self.registered, pairs, self.velocity, chosen, terms, self.speed_factor.leads
         )
 
-    def support(self, pairs: Pairs) -> Support:
+    def support(self, pairs: Pairs, scores: dict[Pair, Image] | None = None) -> Support:
         """Compare the motion of the ice with its reverse."""
-        ice, leads = self.stack.cells.ice, self.speed_factor.leads
-        return Support(self.stack, self.registered, pairs, self.velocity, ice, self.weights, leads)
+        stack, leads = self.stack, self.speed_factor.leads
+        ice = stack.cells.ice
+        return Support(
+            stack, self.registered, pairs, self.velocity, ice, self.weights, leads, scores
+        )
 
     def local_speed(self) -> Image:
         """Estimate the scale of the velocity in each cell, for the prior."""
@@ -192,6 +197,18 @@ class Evidence:
     offsets: dict[Pair, Equations] = field(default_factory=dict)
     gradients: dict[Pair, Gradient] = field(default_factory=dict)  # on the speed factor
 
+    def plus(self, other: "Evidence") -> "Evidence":
+        """Add the evidence of other pairs."""
+        return Evidence(
+            lags=[own + added for own, added in zip(self.lags, other.lags, strict=True)],
+            scores=self.scores + other.scores,
+            maps=[own + added for own, added in zip(self.maps, other.maps, strict=True)],
+            moving=self.moving + other.moving,
+            staying=self.staying + other.staying,
+            offsets=self.offsets | other.offsets,
+            gradients=self.gradients | other.gradients,
+        )
+
 
 def converge(
     state: Solution,
@@ -225,9 +242,10 @@ def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image
     return converge(state, pairs, registers=False).velocity
 
 
-def place_scenes(scenes: Scenes, pairs: Pairs, known: KnownShift | None) -> Registration:
-    """Register on the stable ground; without enough of it, by the `known` shift or on the ice."""
-    ground = drift.visible_ground(scenes)
+def place_scenes(
+    scenes: Scenes, pairs: Pairs, ground: Mask | None, known: KnownShift | None
+) -> Registration:
+    """Register on the `ground`; without any, by the `known` shift or on the ice."""
     if ground is not None or known is None:
         return find_registration(scenes, pairs, ground)
     shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
@@ -239,7 +257,7 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
     scenes, cells = stack.scenes, stack.cells
     ground = drift.visible_ground(scenes)
     known = stack.settings.known_shift if ground is None else None
-    registration = place_scenes(scenes, [*stack.pairs, *stack.ties], stack.settings.known_shift)
+    registration = place_scenes(scenes, [*stack.pairs, *stack.ties], ground, known)
     registered = registration.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
     at_rest = stable_cells(stack) & (ground is not None)
@@ -388,6 +406,17 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
 
 
 def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
+    """Fit the pairs in parts; those of a part share their seasons, and so the means of the rest."""
+    stack = state.stack
+    ordered = sorted([*pairs, *(stack.ties if registers else ())], key=stack.span_of)
+    size = -(-len(ordered) // PARTS)
+    parts = [ordered[first : first + size] for first in range(0, len(ordered), size)]
+    _ = state.registered.splines  # on all threads, rather than by the first that needs them
+    gather = partial(_gather_part, state, registers=registers, varies=varies)
+    return reduce(Evidence.plus, in_parallel(gather, parts))
+
+
+def _gather_part(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
     stack, cells, orbits = state.stack, state.stack.cells, state.stack.scenes.orbits
     uniform = Equations.zeros(dtype=float)
     total = Evidence(
@@ -405,8 +434,8 @@ def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evi
     on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
     # The edge of a snout retreats along the flow, and at its own rate.
     weights = (state.weights * (1 - state.front)).astype(np.float32)
-    ties = set(stack.ties if registers else ())
-    for pair, fit in state.fit([*pairs, *sorted(ties)], TERMS if registers or varies else STILL_X):
+    ties = set(stack.ties)
+    for pair, fit in state.fit(pairs, TERMS if registers or varies else STILL_X):
         i, j, interval, lag = pair
         if pair not in ties:
             total.lags[lag] += fit.moving.chain(interval)

@@ -23,6 +23,8 @@ from gdiv.stack.seasons import Kind, Timeline
 
 #: Side of a node, cells. The scenes of one year show nothing smaller.
 NODE = 4
+#: Sigmas of the windows of a reach and of a band, along and across the flow, pixels.
+SCALES = ((48.0, 48.0), (32.0, 9.0))
 #: Motion from which a pair begins to count, within a season and between seasons, pixels; it counts
 #: fully with one pixel more. Below, the two layers mix, which would read as a slow summer.
 SEPARATE = (2.0, 0.3)
@@ -55,7 +57,12 @@ class Nodes:
         sums = np.column_stack([np.bincount(self.of_cell, each) for each in values.T])
         return sums / np.bincount(self.of_cell)[:, None]
 
-    def windows(self, along: float, across: float) -> sparse.csr_array:
+    @cached_property
+    def windows(self) -> list[sparse.csr_array]:
+        """The matrix of each of the `SCALES`."""
+        return [self._window(*scale) for scale in SCALES]
+
+    def _window(self, along: float, across: float) -> sparse.csr_array:
         """Make the matrix that adds nodes under a Gaussian along the flow; sigmas are in pixels."""
         near = self._tree.sparse_distance_matrix(self._tree, 2.5 * along, output_type="ndarray")
         i, j = near["i"], near["j"]
@@ -125,8 +132,6 @@ def _project(
                 shift[k] += weight * equations[cell, k]
 
 
-#: Sigmas of the windows of a reach and of a band, along and across the flow, pixels.
-SCALES = ((48.0, 48.0), (32.0, 9.0))
 #: Smallest spread of each `Kind` on all ice, with and without stable ground. The trend is nearly
 #: free, so that its value comes from the images; so is the cycle, if ground can show it.
 WHOLE = np.array([[0.5, 0.5, 0.03, 0.02, 0.03], [0.5, 0.1, 0.03, 0.02, 0.03]])
@@ -178,7 +183,6 @@ class SpeedFactor:
     timeline: Timeline
     scenes: Scenes
     nodes: Nodes
-    windows: list[Any]
     whole: Estimate
     local: list[Estimate]
     is_adrift: int = 0  # 1 without stable ground; selects from the pairs of settings
@@ -189,8 +193,7 @@ class SpeedFactor:
         nothing = np.zeros((1, len(timeline.kinds)))
         whole = Estimate(nothing, np.zeros((1, nothing.size, nothing.size)))
         local = Estimate(nothing.repeat(nodes.count, 0), whole.covariance)
-        windows = [nodes.windows(*scale) for scale in SCALES]
-        return cls(timeline, scenes, nodes, windows, whole, [local] * len(SCALES))
+        return cls(timeline, scenes, nodes, whole, [local] * len(SCALES))
 
     @cached_property
     def _modes(self) -> Series:
@@ -214,7 +217,7 @@ class SpeedFactor:
     def error_of_mean(self, weights: Series) -> float:
         """Compute the error of its mean over all ice."""
         variance = self.whole.variance(weights)[0]
-        for window, each in zip(self.windows, self.local, strict=True):
+        for window, each in zip(self.nodes.windows, self.local, strict=True):
             variance += each.variance(weights).mean() * window.mean()
         return float(np.sqrt(variance))
 
@@ -229,7 +232,7 @@ class SpeedFactor:
             [each.nodes for each in gradients.values()]
         ).T
         local = []
-        for window, before in zip(self.windows, self.local, strict=True):
+        for window, before in zip(self.nodes.windows, self.local, strict=True):
             gradient = gradient + weight * (before.amounts @ modes.T)
             along = _normal(window, gradient, weight, modes, intervals)
             across = _normal(window, cross_gradient, cross_weight, modes, intervals)

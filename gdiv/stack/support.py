@@ -42,7 +42,8 @@ IN_PLACE = 24
 class Support:
     """The gain of a velocity over its reverse, in each of some pairs and in the `chosen` cells.
 
-    `weights` (lags, cells) and `leads` (scenes, cells) are those of the solver.
+    `weights` (lags, cells) and `leads` (scenes, cells) are those of the solver. A caller who has
+    fitted the pairs for this velocity passes their `scores`.
     """
 
     def __init__(
@@ -54,6 +55,7 @@ class Support:
         chosen: Mask,
         weights: Image | None = None,
         leads: Image | None = None,
+        scores: dict[Pair, Image] | None = None,
     ) -> None:
         self._stack = stack
         cells = stack.cells
@@ -62,8 +64,10 @@ class Support:
             np.ones((len(LAG_CLASSES), cells.count), np.float32) if weights is None else weights
         )
         relative = [cells.patch_mean(each) for each in weights / weights.max(0).clip(1e-9)]
-        forward = stack.fit(registered, pairs, velocity, chosen, FITTED, leads)
-        self._gains = {pair: fit.score.clip(*SUPPORT.pair) for pair, fit in forward}
+        if scores is None:
+            forward = stack.fit(registered, pairs, velocity, chosen, FITTED, leads)
+            scores = {pair: fit.score for pair, fit in forward}
+        self._gains = {pair: score.clip(*SUPPORT.pair) for pair, score in scores.items()}
         self._weights = {}
         for pair, reverse in stack.fit(registered, pairs, -velocity, chosen, FITTED, leads):
             apart = np.minimum(speed * abs(pair.interval) / SUPPORT.apart, 1)
