@@ -141,12 +141,15 @@ def find_gaps(state: Solution, support: Support) -> Image:
 
 
 def drift_error(state: Solution) -> float:
-    """Return the uniform velocity that the shifts of the scenes may hide, pixels per year."""
+    """Return the uniform velocity that the shifts of the scenes may hide, pixels per year.
+
+    Without ground, the geolocation bounds it, and so does a stationary layer under moving ice.
+    """
     if state.at_rest.any():
         return 0.0
     if state.is_placed:
         return state.misplaced
-    return trend_of(state.stack.scenes, state.registration.shifts)[1]
+    return min(trend_of(state.stack.scenes, state.registration.shifts)[1], state.misplaced)
 
 
 def suspect_drift(state: Solution) -> float:
