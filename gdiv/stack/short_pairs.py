@@ -46,8 +46,8 @@ def compare_lags(stack: Stack, registered: Scenes, longer: Proposal, shorter: Pr
     cells = stack.cells
     interval = typical_interval(shorter.pairs)
     motion = np.hypot(*shorter.velocity.T) * interval
-    differs = np.hypot(*(shorter.velocity - longer.velocity).T) * interval > SEARCH.clear
-    proposed = cells.ice & differs & (motion > SEARCH.clear)
+    apart = np.hypot(*(shorter.velocity - longer.velocity).T) * interval
+    proposed = cells.ice & (np.minimum(motion, apart) > SEARCH.step)
     if not proposed.any():
         return proposed
 
@@ -57,13 +57,17 @@ def compare_lags(stack: Stack, registered: Scenes, longer: Proposal, shorter: Pr
     recurring = Support(stack, registered, controls, shorter.velocity, proposed).fitted
     own -= CONTEST.recurring * recurring.clip(0)
 
-    better = proposed & (own > other)
+    better = proposed & (np.minimum(motion, apart) > SEARCH.clear) & (own > other)
     regions = cells.pick(ndimage.label(cells.to_grid(better))[0])
     # A region must exceed chance by one sigma over a whole window, or by more over less.
     excess = np.bincount(regions, (own - SUPPORT.likely).clip(0)) * CELL**2 / WINDOW_AREA
     is_distinct = np.bincount(regions, motion - SEARCH.distinct) > 0
     won = better & (is_distinct & (excess > 1))[regions]
-    return join_region(cells, won, differs & (other < SUPPORT.likely))
+
+    # Slower ice would imitate an indistinct motion, but the longer pairs would show that ice.
+    is_lost = other < SUPPORT.likely
+    won |= proposed & is_lost & (own > SUPPORT.certain + other.clip(0))
+    return join_region(cells, won, (apart > SEARCH.clear) & is_lost)
 
 
 def across_years(scenes: Scenes, pairs: Pairs) -> list[Pair]:
