@@ -18,14 +18,23 @@ _texture = cache(fractal_texture)
 
 
 def make_cube(
-    speed=40.0, standing=1.5, dates=DATES, width=112, masked=True, later=1.0, pixel=10, second=4
+    speed=40.0,
+    standing=1.5,
+    dates=DATES,
+    width=112,
+    masked=True,
+    later=1.0,
+    pixel=10,
+    second=4,
+    seed=1,
 ):
     """Ice between rows 12 and 84; `later` multiplies its speed after the second summer.
 
-    One of `second` scenes is of another orbit; with 1, none is.
+    One of `second` scenes is of another orbit; with 1, none is. The `seed` is that of the layer that
+    moves.
     """
     rng = np.random.default_rng(0)
-    moving, still, rock = (_texture(512, 0.8, seed) for seed in (1, 2, 3))
+    moving, still, rock = (_texture(512, 0.8, each) for each in (seed, 2, 3))
     rows, columns = np.indices((96, width), float)
     ice = np.abs(rows - 47.5) < 36
     profile = np.clip((36 - np.abs(rows - 47.5)) / 16, 0, 1) * speed / pixel

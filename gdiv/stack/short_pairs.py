@@ -2,7 +2,8 @@
 
 Icefalls and outlets need pairs of days or weeks. But in such pairs, the edge of a shadow or one
 pixel of parallax looks like very fast ice, so their motion must pass three tests: it is distinct,
-it is clearer than that of the longer pairs, and it does not recur between different years.
+it is clearer than that of the longer pairs, and it does not recur between different years. Where
+the longer pairs show nothing, a motion that is certain need not be distinct.
 """
 
 from dataclasses import dataclass

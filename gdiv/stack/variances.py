@@ -81,7 +81,7 @@ def variance_parts(state: Solution, system: System, gradients: Image, support: S
     flow = cells.smooth(state.velocity, CHECK_WINDOW) ** 2 + 1e-12
     along = flow / flow.sum(1, keepdims=True)
     loosely_along = np.maximum(along, ERRORS.across**2)
-    motion = np.hypot(*state.velocity.T) * np.maximum(system.interval, stack.interval)
+    motion = np.hypot(*state.velocity.T) * system.interval
     mixed = cells.ice / (1 + (motion / LAGS.mixed) ** 3)
     parts = _from_equations(state, system, gradients) | {
         "shear": _shear(state),

@@ -3,11 +3,12 @@
 import numpy as np
 import pandas as pd
 import pytest
-from two_layers import render_flow
+from two_layers import DATES, MIDDLE, make_cube, render_flow
 
 import gdiv
 from gdiv.pixels.cells import Cells
 from gdiv.stack.drift import find_rest, little_ground_at_rest
+from gdiv.velocity.flags import is_trusted
 
 CELLS = Cells(np.zeros((80, 400), bool), np.ones((80, 400), bool))
 GROUND = np.ones(CELLS.count, bool)
@@ -55,3 +56,14 @@ def test_slow_ice_beside_the_outline_does_not_slow_the_glacier(summers):
 def test_little_ground_needs_a_still_majority_of_some_size(still, moving, found):
     velocity = np.repeat([[0.1, 0], [2, 0]], [still, moving], 0)
     assert little_ground_at_rest(velocity, np.ones(len(velocity), bool), 1.0).sum() == found
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_stationary_layer_under_fast_ice_lets_slow_ice_be_trusted_without_ground():
+    """By their geolocation alone, two scenes could be misplaced by the slower motion."""
+    cube, slow = (make_cube(speed, 0.7, DATES[[0, 3]], width=240, second=1) for speed in (50, 22))
+    cube["reflectance"][..., 120:] = slow.reflectance[..., 120:]
+    part = gdiv.velocity_from_stack(cube).isel(MIDDLE | {"x": slice(160, 220)})
+    assert float(part.vx.mean()) == pytest.approx(22, abs=3)
+    assert is_trusted(part["flags"]).mean() > 0.8
