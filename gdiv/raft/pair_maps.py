@@ -26,6 +26,7 @@ from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.registration import register_pairs
 from gdiv.scenes.sensors import find_band
+from gdiv.stack.screening import ScreenedCube
 
 #: Side of the paper's tiles, pixels.
 TILE = 256
@@ -60,11 +61,13 @@ def map_with_pairs(
     # 1. The network reads one band: the near infrared, or else the first.
     standard = standardise_cube(cube, masks, MIN_SIDE)
     band = find_band([str(name) for name in standard.band.values], "nir") or 1
-    scenes = standard.isel(band=band - 1, drop=True)
-    scenes = scenes.assign_coords(scene=np.arange(scenes.sizes["scene"]).astype(str))
-    ice = scenes.glacier.values
+    ice = standard.glacier.values
 
-    # 2. Choose pairs that show the texture of the ice.
+    # 2. Leave out empty dates and copies, and choose pairs that show the texture of the ice.
+    stable = standard.stable.values if "stable" in standard else np.zeros_like(ice)
+    screened = ScreenedCube(standard.isel(band=[band - 1]), ice, stable)
+    scenes = screened.cube.isel(band=0, drop=True)
+    scenes = scenes.assign_coords(scene=np.arange(scenes.sizes["scene"]).astype(str))
     pairs = screen_pairs(scenes, ice, list_annual_pairs(scenes), chain)
     if chain.registration:
         pairs = _register(scenes, pairs)
@@ -75,8 +78,10 @@ def map_with_pairs(
     on_ice = matched[["u", "v"]].where(scenes.glacier.variable)
     with TqdmCallback(desc=f"RAFT on {len(pairs)} pairs", unit="task", mininterval=1):
         velocity = restore_order(average_pairs(on_ice).compute(), standard)
-    velocity.attrs["notes"] = CAUTION
-    warnings.warn(CAUTION, stacklevel=3)
+    notes = [CAUTION, *screened.name_copies(np.zeros(scenes.sizes["scene"], bool))]
+    velocity.attrs["notes"] = "\n".join(notes)
+    for note in notes:
+        warnings.warn(note, stacklevel=3)
     return with_crs(velocity, standard.attrs["crs"]) if standard.attrs.get("crs") else velocity
 
 

@@ -102,6 +102,14 @@ def test_the_near_infrared_is_matched_and_a_cloudy_scene_is_left_out(exact):
     assert median(velocity) == pytest.approx([20, -10], abs=0.3) and velocity["count"].max() == 2
 
 
+def test_a_copied_scene_does_not_slow_the_map(exact):
+    cube = make_cube([*SUMMERS, "2022-08-01"])
+    cube.nir[3] = cube.nir.values[2]
+    with pytest.warns(UserWarning, match="2 scenes left out as copies"):
+        velocity = map_with_pairs(cube, None, exact)
+    assert median(velocity) == pytest.approx([20, -10], abs=0.3)
+
+
 def test_the_steps_of_the_training_travel_with_the_weights(tmp_path):
     gdiv.save_weights(learn(Chain(filter="none", mask="after"), 1), tmp_path / "w", data="mine")
     network, card = gdiv.load_weights(tmp_path / "w")
@@ -143,5 +151,5 @@ def test_without_annual_pairs_those_nearest_to_a_year_are_used():
 def test_a_cube_with_one_visible_date_is_refused(exact):
     cube = make_cube(SUMMERS[:2])
     cube.nir[1] = np.nan
-    with pytest.raises(InputError, match="fewer than two dates show the ice"):
+    with pytest.raises(InputError, match="no two scenes of different dates show the ice"):
         map_with_pairs(cube, None, exact)
