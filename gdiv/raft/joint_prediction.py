@@ -27,12 +27,12 @@ from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.joint_tiles import Volume
 from gdiv.raft.weights import check_runnable
 from gdiv.scenes.own_cube import restore_order
-from gdiv.stack.assembly import UNCERTAIN, along_paths
+from gdiv.stack.assembly import along_paths, limit_of_error
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import fade_frame
 from gdiv.stack.notes import warn_of_notes
 from gdiv.stack.one_block import Block
-from gdiv.velocity.flags import DOUBT_BITS, FLAGS, GCOS_THRESHOLD, has_flag
+from gdiv.velocity.flags import DOUBT_BITS, FLAGS, has_flag
 from gdiv.velocity.products import REPEATS_LABEL
 from gdiv.velocity.standard_errors import speed_error
 
@@ -240,7 +240,7 @@ def _add_difference(
     flags = velocity[f"{prefix}flags"].variable
     added = {
         "no_vector": own["v"].isnull(),
-        "uncertain": 2 * own["v_error"] > (UNCERTAIN * own["v"]).clip(GCOS_THRESHOLD),
+        "uncertain": 2 * own["v_error"] > limit_of_error(own["v"]),
         "filled": (flags & DOUBT_BITS == 0) & own["v"].notnull() & (not has_learned),
     }
     for name, where in added.items():

@@ -87,11 +87,16 @@ class Surface:
         uphill = None if self._slope is None else is_uphill(velocity, self._slope)
         masks = self.ice, motion.filled, motion.stationary
         ice, filled, stationary = (xr.DataArray(mask, dims=YX) for mask in masks)
-        limit = (UNCERTAIN * velocity.v).clip(GCOS_THRESHOLD)
+        limit = limit_of_error(velocity.v)
         velocity["flags"] = flag_pixels(
             velocity, ice, uphill, limit, filled=filled, stationary=stationary
         )
         return velocity
+
+
+def limit_of_error(speed: Any) -> Any:
+    """Compute the most that two standard errors may be without the flag ``uncertain``, m/yr."""
+    return (UNCERTAIN * speed).clip(GCOS_THRESHOLD)
 
 
 def _read(layer: xr.DataArray, window: Window) -> Any:

@@ -5,7 +5,7 @@ and added, so that one pair of such sums holds the evidence of a whole year. An 
 field of vectors: it may begin in ice that was still.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import combinations
 from typing import NamedTuple
 
@@ -14,11 +14,10 @@ from scipy import ndimage
 
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, PATCH, WINDOW
-from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.splines import displace
 from gdiv.stack.pairing import ANNUAL, PAIRING, Pair, Pairs, at_most, typical_interval
 from gdiv.stack.reach import to_cells
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scenes import Scenes, add_by_season
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import Span, find_spans
 from gdiv.stack.solver import Solution, refine
@@ -126,7 +125,7 @@ def _search_periods(
         if span in events:
             flows[span] += events[span].extra
 
-    search = _Search(state, _add_by_season(state, flows), search.limit)
+    search = _Search(state, _add_summers(state, flows), search.limit)
     for n, span in enumerate(find_spans(registered.seasons, False)):
         pair = Pair(n, n + 1, float(np.ptp(timeline.ends(span))), ANNUAL)
         beside = [events[each] for each in summers[n : n + 2] if each in events]
@@ -142,20 +141,18 @@ def _pairs_within(scenes: Scenes, season: int) -> list[Pair]:
     return at_most(pairs, EVENTS.most_pairs)
 
 
-def _add_by_season(state: Solution, flows: dict[Span, Image]) -> Scenes:
+def _add_summers(state: Solution, flows: dict[Span, Image]) -> Scenes:
     """Add the scenes of each summer as the ice lay on its mean date."""
-    scenes, cells = state.registered, state.stack.cells
-    seasons, middles = state.speed_factor.timeline.seasons, state.speed_factor.timeline.middles
-    shown = np.isin(seasons, scenes.seasons)
-    sums = np.zeros((len(flows), *scenes.ice.shape), np.float32)
-    for total, middle, (span, flow) in zip(sums, middles[shown], flows.items(), strict=True):
-        field = cells.to_grid(flow * cells.ice[:, None])
-        for n in np.flatnonzero(scenes.seasons == span[0]):
-            total += displace(scenes.images[n], field * (scenes.years[n] - middle))
-        total *= scenes.ice
-        total *= np.sqrt(VARIANCE * np.count_nonzero(total) / ((total**2).sum() + 1e-9))
-    orbits = np.zeros_like(seasons[shown])
-    return replace(scenes, images=sums, years=middles[shown], seasons=seasons[shown], orbits=orbits)
+    scenes, cells, timeline = state.registered, state.stack.cells, state.speed_factor.timeline
+    fields = [cells.to_grid(flow * cells.ice[:, None]) for flow in flows.values()]
+    middles = timeline.middles[np.isin(timeline.seasons, scenes.seasons)]
+    summers = np.unique(scenes.seasons, return_inverse=True)[1]
+
+    def move(scene: int) -> Image:
+        years = scenes.years[scene] - middles[summers[scene]]
+        return displace(scenes.images[scene], fields[summers[scene]] * years)
+
+    return add_by_season(scenes, middles, move)
 
 
 class _Search:

@@ -39,7 +39,7 @@ from gdiv.stack.notes import (
 from gdiv.stack.pairing import LAG_CLASSES
 from gdiv.stack.preparation import MIN_SIDE, Problem
 from gdiv.stack.screening import ScreenedCube
-from gdiv.stack.seasons import name_part_of_year, name_seasons
+from gdiv.stack.seasons import name_part_of_year, name_seasons, to_years
 from gdiv.stack.settings import Settings
 from gdiv.stack.statement import with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
@@ -297,13 +297,12 @@ def describe_problem(
 ) -> Problem:
     """Read the times, orbits and pixel size of a cube from `standardise_cube`."""
     dates = pd.DatetimeIndex(cube.time.values)
-    years = ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
     spacing = float(cube.attrs["spacing"])
     limit = (max_speed or np.inf) / spacing
     seasons = name_seasons(dates, _find_latitude(cube))
     infrared = find_band([str(name) for name in cube.band.values], "nir")
     return Problem(
-        years=years,
+        years=to_years(dates),
         seasons=seasons,
         orbits=cube.orbit.values,
         spacing=spacing,

@@ -104,17 +104,12 @@ def _probe(
     given: Brightness, groups: dict[int, list[Pair]], usual: Reach, limit: float, settings: Settings
 ) -> Reach:
     """Speeds beyond the usual reach that each lag class shows on coarse images, pixels per year."""
-    factors = []
+    found: Reach = {}
     factor = PROBES.factor
     while (
         min(given.ice.shape) >= PROBES.side * factor
         and min(usual.values()) * factor / PROBES.factor < limit
     ):
-        factors.append(factor)
-        factor *= PROBES.factor
-
-    def probe(factor: int) -> Reach:
-        found: Reach = {}
         scenes = prepare_scenes(given.coarsened(factor))
         searcher = Searcher(scenes, scenes.ice, settings.stationary)
         for lag, own in groups.items():
@@ -129,11 +124,9 @@ def _probe(
                 support = Support(stack, scenes, group, velocity, stack.cells.ice).fitted
                 beyond &= support > min(SUPPORT.certain, 3 * len(group) ** 0.5)
             if beyond.sum() >= needed:
-                found[lag] = float(np.percentile(speed[beyond], 90))
-        return found
-
-    probed = [probe(factor) for factor in factors]
-    return {lag: max(each.get(lag, 0) for each in probed) for lag in set().union(*probed)}
+                found[lag] = max(found.get(lag, 0), float(np.percentile(speed[beyond], 90)))
+        factor *= PROBES.factor
+    return found
 
 
 def _widened(reach: float, pairs: Pairs) -> float:

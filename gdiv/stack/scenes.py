@@ -1,5 +1,6 @@
 """The scenes of a stack as the model sees them: local contrast, with ice and ground apart."""
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import NamedTuple
@@ -15,6 +16,7 @@ from gdiv.pixels.contrast import (
     LIMIT,
     MIN_VALID,
     SPREAD_FLOOR,
+    VARIANCE,
     gaussian_blur,
     log_brightness,
 )
@@ -131,6 +133,18 @@ def prepare_scenes(given: Brightness, neighbours: Mask | bool = False) -> Scenes
     ranks = np.argsort(np.argsort(-counts, kind="stable"))
     stable = stable & ~ice & images.any(0)
     return Scenes(images, years, seasons, ranks[groups], ice, stable, spacing)
+
+
+def add_by_season(scenes: Scenes, middles: Series, image: Callable[[int], Image]) -> Scenes:
+    """Add an `image` of each scene on the ice; the sum of a season is scaled like one scene."""
+    seasons = np.unique(scenes.seasons)
+    sums = np.zeros((len(seasons), *scenes.ice.shape), np.float32)
+    for total, season in zip(sums, seasons, strict=True):
+        for scene in np.flatnonzero(scenes.seasons == season).tolist():
+            total += image(scene)
+        total *= scenes.ice
+        total *= np.sqrt(VARIANCE * np.count_nonzero(total) / ((total**2).sum() + 1e-9))
+    return replace(scenes, images=sums, years=middles, seasons=seasons, orbits=0 * seasons)
 
 
 def _contrast(image: Image, ice: Mask, near: Mask) -> Image:

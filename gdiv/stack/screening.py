@@ -14,7 +14,6 @@ import pandas as pd
 import xarray as xr
 from dask.base import optimize
 
-from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError, counted, listed
 from gdiv.base.parallel import has_cluster, load_in_task
 from gdiv.pixels.arrays import Image, Mask, Series
@@ -22,6 +21,7 @@ from gdiv.pixels.windows import Window
 from gdiv.scenes.copies import find_copies
 from gdiv.scenes.passes import complete_orbits
 from gdiv.stack.layout import place_blocks
+from gdiv.stack.seasons import to_years
 from gdiv.stack.verdict import NO_DATA_REMEDY
 
 #: Scenes that are read at once. Their chunks may be much larger than the block.
@@ -68,14 +68,14 @@ class ScreenedCube:
     def __init__(self, cube: xr.Dataset, ice: Mask, stable: Mask) -> None:
         dates = pd.DatetimeIndex(cube.time.values)
         images = cube.reflectance.data
-        has_data, used, first = _inspect(images, _to_years(dates), ice, stable)
+        has_data, used, first = _inspect(images, to_years(dates), ice, stable)
         self._copied = dates[has_data & ~used]
         _require_two_dates(dates[used], self._copied)
         #: The cube of the used scenes.
         self.cube = cube if used.all() else _with_own_orbits(cube.isel(scene=used))
         #: The images from which the blocks are read, and the screen that each must pass.
         self.images = images[has_data] if self._copied.size else self.cube.reflectance.data
-        self.screen = Screen(_to_years(dates[has_data]), used[has_data])
+        self.screen = Screen(to_years(dates[has_data]), used[has_data])
         self._read = []
         if not isinstance(images, np.ndarray) and not has_cluster():
             self._read = [(first[0], _select(first[1], has_data))]
@@ -176,10 +176,6 @@ def _with_own_orbits(cube: xr.Dataset) -> xr.Dataset:
     """Infer the unknown orbits again, since dates that a user has added hide the repeat cycle."""
     scenes = pd.DataFrame({name: cube[name].values for name in ("time", "orbit", "resolution")})
     return cube.assign_coords(orbit=("scene", complete_orbits(scenes).orbit.values))
-
-
-def _to_years(dates: pd.DatetimeIndex) -> Series:
-    return ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
 
 
 def _list_days(dates: pd.DatetimeIndex) -> str:

@@ -35,6 +35,11 @@ NORTHERN_SUMMER, SOUTHERN_SUMMER = (5, 6, 7, 8, 9, 10), (11, 12, 1, 2, 3, 4)
 MOSTLY = 0.75
 
 
+def to_years(dates: pd.DatetimeIndex) -> Series:
+    """Count the years since the first date."""
+    return ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
+
+
 def name_seasons(dates: pd.DatetimeIndex, latitude: float | None) -> Integers:
     """Give each scene the year of its season.
 

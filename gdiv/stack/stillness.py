@@ -8,7 +8,7 @@ A slope that slips once would thus pass for still. So each summer is also compar
 as the plain sums of their scenes.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from itertools import combinations, pairwise
 from typing import NamedTuple
 
@@ -17,12 +17,11 @@ from scipy import ndimage
 
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, WINDOW
-from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.stack.covers import is_snowy
 from gdiv.stack.pairing import ANNUAL, Pair, is_crowded
 from gdiv.stack.reach import to_cells
-from gdiv.stack.scenes import Brightness, Scenes
+from gdiv.stack.scenes import Brightness, Scenes, add_by_season
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.solver import Solution
@@ -66,7 +65,9 @@ def measure_stillness(given: Brightness, state: Solution, stationary: Mask) -> S
         return Stillness(False)
 
     # 2. No summer may match the next one in another place.
-    summers = _add_summers(state.registered)
+    scenes = state.registered
+    middles = [scenes.years[scenes.seasons == each].mean() for each in np.unique(scenes.seasons)]
+    summers = add_by_season(scenes, np.array(middles), lambda scene: scenes.images[scene])
     years = [_pair_of(summers, *ends) for ends in pairwise(range(len(summers.years)))]
     searcher = Searcher(summers, summers.ice, stationary=False)
     creep = {year: _find_creep(state, summers, searcher.patches, year) for year in years}
@@ -86,17 +87,6 @@ def measure_stillness(given: Brightness, state: Solution, stationary: Mask) -> S
     # 4. A motion that is too small for a slip enters the errors.
     variance = np.mean(np.square(list(creep.values())), 0)
     return Stillness(True, variance=variance * stationary[:, None])
-
-
-def _add_summers(scenes: Scenes) -> Scenes:
-    """Add the scenes of each summer, and scale the sum like one scene."""
-    seasons = np.unique(scenes.seasons)
-    sums = np.array([scenes.images[scenes.seasons == each].sum(0) for each in seasons])
-    for total in sums:
-        total *= scenes.ice
-        total *= np.sqrt(VARIANCE * np.count_nonzero(total) / ((total**2).sum() + 1e-9))
-    years = np.array([scenes.years[scenes.seasons == each].mean() for each in seasons])
-    return replace(scenes, images=sums, years=years, seasons=seasons, orbits=0 * seasons)
 
 
 def _pair_of(summers: Scenes, first: int, last: int) -> Pair:

@@ -38,6 +38,17 @@ def test_the_peak_lies_at_the_shift_between_the_images():
     assert shift / 2 == pytest.approx([3, -1], abs=0.05) and height > 0.7
 
 
+@pytest.mark.parametrize("reach", [2.3, 2.9, 6.6])
+def test_the_outermost_shifts_hardly_depend_on_the_reach(reach):
+    """These reaches lack a whole shift, which a wider one has."""
+    images = [fractal_texture(48, 1.0, seed).astype(np.float32) for seed in (1, 2)]
+    correlator = correlation.Correlator(images.__getitem__, PATCHES)
+    narrow = correlator.sum_narrowly([(0, 1, 1.0)], np.array([-reach, 0.4, reach]))
+    wide = correlator.sum_narrowly([(0, 1, 1.0)], np.array([-reach, 0.4, reach, reach + 1]))
+    np.testing.assert_allclose(narrow[:, 1, 1], wide[:, 1, 1], atol=1e-5)
+    assert abs(narrow - wide[:, :3, :3]).mean() < 0.05 * wide.std()
+
+
 def test_the_sums_along_a_row_are_those_of_dynamic_programming():
     cost = np.random.default_rng(0).uniform(0, 9, (5, 4, 4)).astype(np.float32)
     places = np.indices((4, 4)).reshape(2, -1)
