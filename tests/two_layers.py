@@ -30,8 +30,8 @@ def make_cube(
 ):
     """Ice between rows 12 and 84; `later` multiplies its speed after the second summer.
 
-    One of `second` scenes is of another orbit; with 1, none is. The `seed` is that of the layer that
-    moves.
+    One of `second` scenes is of another orbit; with 1, none is. The `seed` is that of the layer
+    that moves.
     """
     rng = np.random.default_rng(0)
     moving, still, rock = (_texture(512, 0.8, each) for each in (seed, 2, 3))

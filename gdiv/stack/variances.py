@@ -74,7 +74,7 @@ def variance_parts(state: Solution, system: System, gradients: Image, support: S
 
     `gradients` (scenes, cells, 2) are the right sides of the equations of each scene's pairs.
     """
-    stack, cells = state.stack, state.stack.cells
+    cells = state.stack.cells
     local = state.prior.local_speed(state.velocity, 0.0)
     weak = np.exp(-support.fitted.clip(0) / ERRORS.fitted_score) * cells.ice
     # The direction of the flow varies less than its speed, so a weak place errs mostly along it.
