@@ -12,7 +12,6 @@ from typing import Any
 import cv2
 import numpy as np
 from scipy import sparse
-from scipy.interpolate import CubicSpline
 
 from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
@@ -132,8 +131,22 @@ class Correlator:
         volume -= np.median(volume[:, ::3, ::3], (1, 2), keepdims=True)
         if len(fewer) == len(speeds):
             return volume
-        weights = CubicSpline(fewer, np.eye(len(fewer)))(speeds).astype(np.float32)
+        weights = spline_matrix(len(fewer), len(speeds))
         return weights @ (volume @ weights.T.copy())
+
+
+def spline_matrix(known: int, wanted: int) -> Image:
+    """Make the matrix (wanted, known) of a cubic spline between two even samplings of one range.
+
+    It is SciPy's ``CubicSpline``, whose import would load all of its optimisers.
+    """
+    knots = np.linspace(-1, 1, known)
+
+    def basis(places: Series) -> Series:
+        return np.hstack([np.vander(places, 4), np.abs(places[:, None] - knots[2:-2]) ** 3])
+
+    matrix = np.linalg.solve(basis(knots).T, basis(np.linspace(-1, 1, wanted)).T).T
+    return np.ascontiguousarray(matrix, np.float32)
 
 
 def _interpolation(shifts: Series) -> tuple[Numbers, Image]:

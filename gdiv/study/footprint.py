@@ -6,11 +6,12 @@ The rates are fitted to ``bench/large/large_study.py``.
 from gdiv.base.errors import StudyError
 from gdiv.base.parallel import count_cores, memory_limit
 from gdiv.catalog import Profile
-from gdiv.raft.layers import PRESETS
 from gdiv.study import costs
 
 #: Seconds of one core per pixel of a sample, by preset; for tiles of 64 px on an AMD EPYC.
 SECONDS_PER_PIXEL = {"narrow": 9e-6, "paper": 160e-6}
+#: Refinements with which these were timed, which are those of each preset.
+TIMED_REFINEMENTS = {"narrow": 4, "paper": 16}
 #: Seconds of one core per pixel of a pair: for Horn-Schunck, and for each preset. Timed on a
 #: texture of 512 px.
 LABELLING_SECONDS = 0.35e-6
@@ -45,7 +46,7 @@ def estimate_training(profile: Profile, cores: int | None = None) -> float:
     pixels = profile.train_steps * profile.batch * profile.tile**2
     speed: float = min(cores or count_cores(), MAX_CORES) ** CORE_EXPONENT
     preset = profile.chain.network
-    usual = PRESETS[preset].iterations
+    usual = TIMED_REFINEMENTS[preset]
     depth = (ENCODING + (profile.chain.refinements or usual)) / (ENCODING + usual)
     return pixels * SECONDS_PER_PIXEL[preset] * depth / speed
 

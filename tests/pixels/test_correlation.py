@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from scipy.interpolate import CubicSpline
 
 from gdiv.pixels import correlation, semi_global
 from gdiv.pixels.cells import PATCH, number_cells
@@ -47,6 +48,12 @@ def test_the_outermost_shifts_hardly_depend_on_the_reach(reach):
     wide = correlator.sum_narrowly([(0, 1, 1.0)], np.array([-reach, 0.4, reach, reach + 1]))
     np.testing.assert_allclose(narrow[:, 1, 1], wide[:, 1, 1], atol=1e-5)
     assert abs(narrow - wide[:, :3, :3]).mean() < 0.05 * wide.std()
+
+
+@pytest.mark.parametrize("known", [7, 71])
+def test_the_spline_is_that_of_scipy(known):
+    expected = CubicSpline(np.linspace(0, 1, known), np.eye(known))(np.linspace(0, 1, 73))
+    np.testing.assert_allclose(correlation.spline_matrix(known, 73), expected, atol=1e-6)
 
 
 def test_the_sums_along_a_row_are_those_of_dynamic_programming():
