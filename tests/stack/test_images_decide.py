@@ -4,7 +4,6 @@ import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
-from gdiv.scenes.local.own_scenes import name_terrains
 from passing_things import crowded_dates
 from real_sets import need_set
 from scipy import ndimage
@@ -12,6 +11,7 @@ from two_layers import MIDDLE, make_cube, render_flow
 
 import gdiv
 from gdiv.pixels.cells import Cells
+from gdiv.scenes.terrain import number_terrains
 from gdiv.stack.cross_validation import FOLDS, score_against_chance
 from gdiv.stack.false_motion import find_counterflow
 from gdiv.twin.tongues import Tongue
@@ -100,7 +100,7 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
     ],
 )
 def test_terrain_models_are_read_from_the_metadata(name, values):
-    first, second, third = name_terrains(xr.Dataset(coords={name: ("scene", values)}))
+    first, second, third = number_terrains(xr.Dataset(coords={name: ("scene", values)}))
     assert first == second != third
 
 
