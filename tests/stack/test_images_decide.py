@@ -11,7 +11,7 @@ from two_layers import MIDDLE, make_cube, render_flow
 
 import gdiv
 from gdiv.pixels.cells import Cells
-from gdiv.scenes.terrain import number_terrains
+from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.cross_validation import FOLDS, score_against_chance
 from gdiv.stack.false_motion import find_counterflow
 from gdiv.twin.tongues import Tongue
@@ -94,13 +94,14 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
 @pytest.mark.parametrize(
     ("name", "values"),
     [
-        ("baseline", [4.0, 5.09, 5.1]),
-        ("s2:product_uri", ["S2A_N0400_R065", "S2B_N0509_R065", "S2A_N0511_R065"]),
+        ("baseline", [2.07, 2.14, 5.1]),
+        ("s2:product_uri", ["S2A_N0207_R065", "S2B_N0214_R065", "S2A_N0511_R065"]),
         ("terrain", np.array(["a", "a", "b"], np.dtypes.StringDType())),
     ],
 )
 def test_terrain_models_are_read_from_the_metadata(name, values):
-    first, second, third = number_terrains(xr.Dataset(coords={name: ("scene", values)}))
+    cube = make_cube(masked=False).isel(scene=[0, 3, 6]).assign_coords({name: ("scene", values)})
+    first, second, third = standardise_cube(cube).terrain.values
     assert first == second != third
 
 
