@@ -1,6 +1,6 @@
 """The time, memory and disk of a whole study, and the threads that its memory allows.
 
-The rates are fitted to ``bench/large/large_study.py``.
+The rates of time and disk are fitted to ``bench/large/large_study.py``.
 """
 
 from gdiv.base.errors import StudyError
@@ -31,9 +31,10 @@ ICE_SECONDS, SCENE_SECONDS = 340e-6, 6e-6
 SAMPLE_SECONDS, SAMPLED = 400e-6, 0.8e6
 #: Stored bytes per pixel of ice: in each season for maps and products, and in each scene.
 SEASON_BYTES, SCENE_BYTES = 170.0, 40.0
-#: Peak bytes of a notebook: of its libraries and a small glacier, of each further thread that
-#: solves a large one, and per pixel of the grid.
-NOTEBOOK_BYTES, THREAD_BYTES, PIXEL_BYTES = 1.4e9, 1e9, 60.0
+#: Peak bytes of a notebook: of its libraries and the largest block of a stack, of each further
+#: thread, and per pixel of the grid for the exports. Threads share one block, so each adds only
+#: about 0.11 GB, and as much in the paper's recipe.
+NOTEBOOK_BYTES, THREAD_BYTES, PIXEL_BYTES = 1.7e9, 0.2e9, 60.0
 #: Memory that a notebook may take on any laptop, and the share that it may take of a large machine.
 LAPTOP_BYTES, OWN_SHARE = 4e9, 0.125
 

@@ -88,7 +88,7 @@ def test_a_study_beyond_the_memory_is_refused_before_its_download(
     assert not (tmp_path / "run").exists()
 
 
-@pytest.mark.parametrize(("memory", "threads"), [(3e9, 1), (16e9, 2), (512e9, 16)])
+@pytest.mark.parametrize(("memory", "threads"), [(3e9, 1), (16e9, 5), (512e9, 16)])
 def test_the_threads_of_a_large_study_fit_the_memory(monkeypatch, memory, threads):
     monkeypatch.setattr("gdiv.study.footprint.memory_limit", lambda: memory)
     with dask.config.set(num_workers=16):
