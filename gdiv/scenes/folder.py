@@ -50,8 +50,9 @@ from gdiv.scenes.rivals import describe_rivals, find_rivals, without_copies
 from gdiv.scenes.sensors import mask_kind, orbit_in_name, parse_baseline
 from gdiv.scenes.stac_items import Properties, dictionary
 
-#: Fate of an image until there is a better reason.
+#: Fates of an image and of a classification until there is a better reason.
 OTHER_BAND = f"{LEFT_OUT}not the band that is matched on its date (see --bands)"
+UNUSED_MASK = f"{LEFT_OUT}a cloud mask of no scene, or a further one"
 
 #: Number of faults that are listed at once.
 MAX_FAULTS = 20
@@ -138,9 +139,8 @@ class Folder:
                 self.fates[name] = fate
         if search.faults:
             faults = [*search.faults, *self.damage.values()]
-            raise InputError(
-                f"{counted(len(faults), 'problem')} in {self.source}:{_indent(faults)}"
-            )
+            problems = counted(len(faults), "problem")
+            raise InputError(f"{problems} in {self.source}:{_indent(faults)}")
         if not search.rows:
             others = [f"{name}: {fate}" for name, fate in self.fates.items() if fate != OTHER_FILE]
             raise InputError(
@@ -161,9 +161,8 @@ class Folder:
         for path in self._masks:
             if path.suffix.lower() in SUFFIXES and mask_kind(path.name):
                 masks.setdefault(scene_key(path), []).append(path)
-                self.fates[self._name(path)] = (
-                    f"{LEFT_OUT}a cloud mask of no scene, or a further one"
-                )
+                self.fates[self._name(path)] = UNUSED_MASK
+        # A file may hold the classification of each of its times.
         within = {
             (name, layer.time): layer
             for name in set(images.file)
@@ -183,15 +182,8 @@ class Folder:
                 except DamageError as error:
                     self.note_damage(name, error)
                     continue
-            classes[number] = layer and image | self._describe_classes(layer, name)
+            classes[number] = image | self._describe_classes(layer, name) if layer else None
         return images.loc[list(classes)].assign(classes=list(classes.values()))
-
-    def _describe_classes(self, layer: Layer, name: str) -> Row:
-        if layer.grid.crs is None:
-            raise InputError(f"{name} {layer.fault}")
-        position = {"link": layer.link, "number": layer.number, "grid": layer.grid}
-        names = {"id": self._name(layer.link), "file": name, "band": mask_kind(layer.description)}
-        return position | names | {"layer": layer, "nodata": np.nan, "scale": 1.0, "offset": 0.0}
 
     @property
     def damage(self) -> dict[str, str]:
@@ -281,6 +273,14 @@ class Folder:
             "orbit": int(orbit or orbit_in_name(product, time)),
             "baseline": parse_baseline(stated.baseline) if np.isnan(baseline) else baseline,
         }
+
+    def _describe_classes(self, layer: Layer, name: str) -> Row:
+        """Make the columns in which a classification differs from its image."""
+        if layer.grid.crs is None:
+            raise InputError(f"{name} {layer.fault}")
+        position = {"link": layer.link, "number": layer.number, "grid": layer.grid}
+        names = {"id": self._name(layer.link), "file": name, "band": mask_kind(layer.description)}
+        return position | names | {"layer": layer, "nodata": np.nan, "scale": 1.0, "offset": 0.0}
 
     def _place(self, row: Row, search: Search) -> bool:
         """Add the grid on which a layer would be matched; False if it cannot be matched."""

@@ -249,6 +249,9 @@ def _check_file(folder: Folder, grid: GeoBox, rows: list[Row]) -> list[Layer]:
 
 def _open_passes(files: pd.DataFrame, grid: GeoBox) -> xr.Dataset:
     """Open the acquisitions that have the first band, each in its newest version."""
+    # A table or an item may state the orbit for only one band of a scene.
+    stated = files.groupby("time").orbit.transform("max")
+    files = files.assign(orbit=files.orbit.mask(files.orbit == 0, stated))
     files = files.assign(scene=find_passes(files))
     files = files[are_newest(files.baseline, [files.scene, files.band])]
     images = files[files.band == files.band.iloc[0]]

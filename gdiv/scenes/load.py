@@ -205,7 +205,7 @@ def _select(file: File, options: str) -> str:
         bands = {number: "<UseMaskBand>true</UseMaskBand>"}
     else:
         bands = {number: f"<NODATA>{nodata}</NODATA>"}
-        if "void" not in file:  # GDAL then ignores the mask, so its gaps are drawn over the band
+        if "void" not in file:  # GDAL then ignores the mask, so its gaps are drawn as zeros
             bands[f"mask,{number}"] = "<NODATA>255</NODATA><ScaleRatio>0</ScaleRatio>"
     if file["band"] == "udm2":  # the band of snow is drawn over that of clear ground
         bands[CLASSES["udm2"].snow] = "<NODATA>0</NODATA><ScaleRatio>2</ScaleRatio>"

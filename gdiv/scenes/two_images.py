@@ -18,11 +18,7 @@ from gdiv.base.errors import InputError, check_limit
 from gdiv.base.home import expanding_home
 from gdiv.pixels.contrast import describe_weights, merge_bands
 from gdiv.pixels.windows import shape_of
-from gdiv.scenes.bands import (
-    FIRST_BAND,
-    GUESSED,
-    ONLY,
-)
+from gdiv.scenes.bands import FIRST_BAND, GUESSED, ONLY
 from gdiv.scenes.clouds import with_masks
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date
@@ -131,6 +127,7 @@ def open_pair(
     >>> pair.sizes["x"], pair.attrs["spacing"]
     (64, 10.0)
     """
+    # 1. Open each band of both images, and find their dates.
     check_margin(margin)
     given = None if dates is None else parse_two_dates(dates)
     bands = [name.strip() for name in ("" if band is None else str(band)).split(",")]
@@ -143,8 +140,9 @@ def open_pair(
     start, end = given or parse_two_dates([image.time for image in images])
     middle = start + (end - start) / 2
 
+    # 2. Read them on one grid, and merge their bands.
     ice = None if outline is None else read_area(outline, "outline", images[0].grid, middle)
-    grid = common_grid(images, ice)
+    grid = _common_grid(images, ice)
     check_limit("pixels", grid.width * grid.height, f"the area to match in {images[0].name}")
     pixels = np.array([[layer.read(grid) for layer in own] for own in layers])
     attributes = _describe_images(images, grid)
@@ -158,10 +156,9 @@ def open_pair(
             "position of the outline"
         )
 
-    pair = xr.Dataset(
-        {"reference": (("y", "x"), first), "secondary": (("y", "x"), second)}, pixel_centres(grid)
-    )
-    pair = with_crs(pair, grid_crs(grid).to_wkt())
+    # 3. Add the masks.
+    variables = {"reference": (("y", "x"), first), "secondary": (("y", "x"), second)}
+    pair = with_crs(xr.Dataset(variables, pixel_centres(grid)), grid_crs(grid).to_wkt())
     if ice is not None or stable is not None:
         if unstable is None and isinstance(reference, str | Path) and Path(reference).exists():
             unstable = find_companion(Path(reference).parent, UNSTABLE_FILE)
@@ -237,7 +234,7 @@ def _describe_images(images: Sequence[PairImage], grid: GeoBox) -> dict[str, Any
     return attributes
 
 
-def common_grid(images: Sequence[PairImage], ice: gpd.GeoDataFrame | None) -> GeoBox:
+def _common_grid(images: Sequence[PairImage], ice: gpd.GeoDataFrame | None) -> GeoBox:
     """Make a grid of square pixels in metres over the common area of images, around the ice.
 
     It is part of the first grid that needs no resampling, or else of the reference's metric grid.
@@ -248,7 +245,8 @@ def common_grid(images: Sequence[PairImage], ice: gpd.GeoDataFrame | None) -> Ge
         placed = [
             (grid if is_metric(grid, name) else _near(ice, grid), name) for grid, name in placed
         ]
-    metric = [metric_grid(*each) for each in sorted(placed, key=lambda each: not is_metric(*each))]
+    unchanged_first = sorted(placed, key=lambda each: not is_metric(*each))
+    metric = [metric_grid(grid, name) for grid, name in unchanged_first]
     coarsest = max(grid.affine.a for grid in metric)
     common = next(grid for grid in metric if SIMILAR * grid.affine.a >= coarsest)
     for other, _ in placed:

@@ -152,6 +152,14 @@ def test_a_scene_whose_mask_is_corrupt_is_left_out(tmp_path):
         assert gdiv.open_stack(tmp_path / "all", outline=ICE).load().sizes["scene"] == 2
 
 
+def test_the_orbit_of_one_band_holds_for_the_others(tmp_path):
+    for name in (f"{day}_{band}.tif" for day in DAYS for band in ("B08", "B04")):
+        write(tmp_path / name)
+    (tmp_path / "scenes.csv").write_text(f"file,orbit\n{DAYS[0]}_B08,65\n{DAYS[1]}_B08,65")
+    cube = gdiv.open_stack(tmp_path, outline=ICE)
+    assert cube.reflectance.shape[:2] == (2, 2) and cube.reflectance.notnull().all()
+
+
 def test_the_default_margin_leaves_a_drone_its_ground(tmp_path):
     files = [write(tmp_path / f"{day}.tif", grid=GRID[:5, :5].zoom_out(0.05)) for day in DAYS]
     ice = gpd.GeoSeries([shapely.box(LEFT, TOP - 30, LEFT + 50, TOP - 20)], crs=32632)

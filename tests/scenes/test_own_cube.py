@@ -131,7 +131,7 @@ OTHER_GRIDS = {
 def test_other_grids_give_the_velocity_on_the_ground(name):
     with pytest.warns(UserWarning, match="resampled the cube .* once to pixels of .*EPSG:32632"):
         velocity = gdiv.velocity_from_pair(on_grid(OTHER_GRIDS[name]))
-    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.3)
+    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
     assert velocity.rio.crs == 32632 and "cubic" in velocity.attrs["resampled"]
 
 

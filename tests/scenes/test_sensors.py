@@ -42,6 +42,8 @@ def test_the_numbers_of_a_product_become_reflectance(product, tmp_path):
     archive = shutil.make_archive(tmp_path / "packed", "zip", tmp_path / "folder")
     for cube in (open_folder(tmp_path / "folder"), open_folder(archive)):
         np.testing.assert_allclose(cube.reflectance[1, 0], REFLECTANCE, atol=1e-4)
+    study = study_images(tmp_path / "folder", grid=GRID)
+    np.testing.assert_allclose(study.reflectance[1], REFLECTANCE, atol=1e-4)
 
 
 def test_a_study_and_a_stack_bring_both_baselines_onto_one_scale(tmp_path):
