@@ -348,11 +348,17 @@ def find_frame(read: Callable[[Window], Any], shape: tuple[int, ...]) -> float:
     Two images with the same frame, such as the white one of orthophotos, would otherwise seem to be
     registered, whatever their shift.
     """
-    last = [max(side - CORNER, 0) for side in shape]
-    starts = [*product(*((0, end) for end in last)), tuple(end // 2 for end in last)]
-    *corners, centre = (
-        read((slice(row, row + CORNER), slice(column, column + CORNER))) for row, column in starts
-    )
+    return _choose_frame(*map(read, _frame_windows(shape)))
+
+
+def _frame_windows(shape: tuple[int, ...]) -> list[Window]:
+    """Windows in the centre and in the corners of an image."""
+    bottom, right = (max(side - CORNER, 0) for side in shape)
+    starts = [(bottom // 2, right // 2), *product((0, bottom), (0, right))]
+    return [(slice(top, top + CORNER), slice(left, left + CORNER)) for top, left in starts]
+
+
+def _choose_frame(centre: Any, *corners: Any) -> float:
     values = [float(corner[0, 0]) for corner in corners if (corner == corner[0, 0]).all()]
     frames = Counter(value for value in values if value and (centre != value).any())
     return frames.most_common(1)[0][0] if frames else np.nan
@@ -360,17 +366,17 @@ def find_frame(read: Callable[[Window], Any], shape: tuple[int, ...]) -> float:
 
 def find_frames(link: str, numbers: Sequence[int]) -> list[float]:
     """Find the frames of some bands of a file; NaN without one, and where it cannot be read."""
-    if not link.lower().endswith(".jp2"):  # it is slow to read, and its products use zero
-        # The check of all its pixels reports any damage.
-        with suppress(RasterioIOError), open_raster(link, any_format=True) as file:
-            return [find_frame(partial(_read_window, file, each), file.shape) for each in numbers]
-    return [np.nan] * len(numbers)
-
-
-def _read_window(file: DatasetReader, number: int, window: Window) -> Any:
-    """Read a window with NaN for the gaps that its file states, which are no frame."""
-    numbers = file.read(number, window=window, masked=True, out_dtype=np.float64)
-    return numbers.filled(np.nan)
+    none = [np.nan] * len(numbers)
+    if link.lower().endswith(".jp2"):  # it is slow to read, and its products use zero
+        return none
+    try:
+        with open_raster(link, any_format=True) as file:
+            # The gaps that a file states are no frame.
+            read = partial(file.read, numbers, masked=True, out_dtype=np.float64)
+            parts = [read(window=window).filled(np.nan) for window in _frame_windows(file.shape)]
+    except RasterioIOError:  # the check of all its pixels reports the damage
+        return none
+    return list(map(_choose_frame, *parts))
 
 
 def check_pixels(link: str, numbers: Sequence[int], window: Window) -> list[Any]:

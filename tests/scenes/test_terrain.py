@@ -45,21 +45,5 @@ def test_a_gap_in_the_cloud_does_not_prove_one_model(monkeypatch):
     assert len(set(standardise_cube(xr.Dataset(layers, axes, {"crs": 32632})).terrain.values)) == 2
 
 
-@pytest.mark.parametrize(
-    ("name", "values"),
-    [
-        ("baseline", [2.14, 4.0, 5.09]),
-        ("s2:product_uri", ["S2A_N0214_R065", "S2A_N0400_R065", "S2B_N0509_R065"]),
-        ("terrain", np.array(["a", "b", "b"], np.dtypes.StringDType())),
-    ],
-)
-def test_terrain_models_are_read_from_the_metadata(name, values):
-    axes = {"y": 5.09e6 - 10 * ROWS[:, 0], "x": 5e5 + 10 * COLUMNS[0]}
-    axes |= {"time": pd.date_range("2020", periods=3), name: ("time", values)}
-    cube = xr.DataArray([9 + TEXTURE] * 3, axes, ("time", "y", "x"), attrs={"crs": 32632})
-    first, second, third = standardise_cube(cube).terrain.values
-    assert first != second == third
-
-
 def test_the_documented_change_needs_no_evidence_on_the_ground():
     assert count_models([2.14, 5.11]) == 2

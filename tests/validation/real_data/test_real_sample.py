@@ -15,8 +15,8 @@ import gdiv
 from gdiv.base.files import hash_file
 from gdiv.command import main
 from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.item_tables import list_files
 from gdiv.scenes.load import read_numbers
-from gdiv.scenes.stac_items import describe_items
 from gdiv.validation.real_data import millan, originals, sets, swiss
 
 CROP = swiss.Crop(453000, 5162000, 48, 40)
@@ -137,7 +137,7 @@ def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp
     file = real["describe_scenes"](tmp_path / "rhone", tmp_path / "items")
     study = gdiv.open_study("rhone", "smoke", f"{real['SOURCE']}@{file}", tmp_path / "run")
     items = gdiv.find_items(study.source, study.glacier, [2015, 2016])
-    files = describe_items(items, study.source)[1].query("band == 'nir'").to_dict("records")
+    files = list_files(items, study.source).query("band == 'nir'").to_dict("records")
     numbers = read_numbers(files, grid_of_items(items, "nir", study.glacier))[0].compute()
     np.testing.assert_array_equal(numbers[numbers > 0], PIXELS[2].ravel())
     assert study.stakes().name.tolist() == ["S05"]
