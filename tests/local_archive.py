@@ -1,12 +1,7 @@
 """Search, judge and load scenes of a STAC service on this machine."""
 
-import json
-
-from stac_server import StacServer
-
 from gdiv.catalog import load_catalog
 from gdiv.scenes import archive, archive_cube, clearest
-from gdiv.scenes.archive_stack import ArchiveStack
 
 
 def make_source(server, key="earth-search"):
@@ -27,29 +22,9 @@ def judge_from(server, glacier, twin, key="earth-search", years=(2020, 2021, 202
     return source, items, judge(items, source, glacier, twin)
 
 
-def load_lazily(server, glacier, twin, folder):
-    """Load a cube of `server` lazily; return it and its scene table.
-
-    The scenes are judged on another server, so that GDAL has no cached blocks of the first.
-    """
-    with StacServer(folder) as first:
-        source, items, table = judge_from(first, glacier, twin, years=(2020, 2021))
-    return archive_cube.load_cube(
-        relocate(items, first, server), table, source, twin["grid"]
-    ), table
-
-
-def relocate(items, first, second):
-    """Make the links of items point to another server."""
-    return [json.loads(json.dumps(item).replace(first.url, second.url)) for item in items]
-
-
-def fetch_stack(twin, glacier, items=None, source=None):
-    """The cube of the twin's stack, as a study opens it."""
-    readable = set(twin["table"].dropna(subset="offset").id)
-    items = [item for item in items or twin["items"] if item["id"] in readable]
-    scenes = ArchiveStack(
-        items, source or twin["source"], glacier, twin["grid"], twin["masks"].glacier.values
-    )
-    scenes.screen(100)
-    return scenes.open()
+def load_lazily(server, glacier, twin):
+    """Load two seasons of the twin lazily from `server`, of which nothing is cached yet."""
+    source = make_source(server)
+    items = archive.find_items(source, glacier, [2020, 2021])
+    table = twin["table"].query("season_year < 2022")
+    return archive_cube.load_cube(items, table, source, twin["grid"]), table

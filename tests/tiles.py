@@ -3,12 +3,11 @@
 import numpy as np
 import pyproj
 from affine import Affine
-from gdiv.scenes.judging import metadata
-from gdiv.scenes.stac import assets
-from gdiv.scenes.stac.items import PARTS, parse_item
+from places import file_source
 from rasters import write_geotiff
 
-from gdiv.catalog import load_catalog
+from gdiv.catalog import Season, load_catalog
+from gdiv.scenes.archive_stack import ArchiveStack
 
 #: Change of the texture by cubic resampling in digital numbers, for an amplitude of 800.
 TEXTURE_ERROR = 6
@@ -85,26 +84,31 @@ def make_item(path, epsg, step, corner, shape, band=1, **changes):
     }
 
 
+def open_tiles(items, grid, **changes):
+    """Open local items on a grid with their classes, with the numbers as reflectance."""
+    source = file_source("items.json").model_copy(update={"scale": 1, "offset": 0.0} | changes)
+    place = {"bbox": grid.extent.to_crs(4326).boundingbox.bbox, "tile": None}
+    place["season"] = Season(start="01-01", end="12-31")
+    glacier = load_catalog().glaciers["mer-de-glace"].model_copy(update=place)
+    scenes = ArchiveStack(items, source, glacier, grid, np.ones(grid.shape, bool))
+    return scenes.open_with_clouds(scenes.used)
+
+
 def read_joined(tiles, grid):
     """Read the image of tiles joined into one scene."""
-    item = tiles[0] | {PARTS: tiles[1:]}
-    source = load_catalog().sources["twin"]
-    return assets.load_asset([item], source, "image", grid)[0].values
+    (image,) = open_tiles(tiles, grid).reflectance[:, 0].values
+    return image
 
 
-def make_candidate(identifier, year=2020, **properties):
-    """Make a candidate with a time, an orbit, a tile and a baseline."""
+def invent_item(identifier="a", box=(6.9, 45.8, 7.1, 46.0), **properties):
+    """Make an item with a time, an orbit, a tile and a baseline, whose files are never read."""
     defaults = {
-        "datetime": f"{year}-08-03T10:26:00Z",
+        "datetime": "2020-08-03T10:26:00Z",
         "proj:epsg": 32632,
+        "proj:transform": [10, 0, 300000, 0, -10, 5100000],
         "grid:code": "MGRS-32TLR",
         "sat:relative_orbit": 108,
         "s2:processing_baseline": "05.00",
     }
-    item = {
-        "id": identifier,
-        "bbox": [6.9, 45.8, 7.1, 46.0],
-        "properties": defaults | properties,
-        "assets": {"nir": {"href": "nir.tif"}, "scl": {"href": "scl.tif"}},
-    }
-    return metadata.Candidate(item, parse_item(item, "nir"), year)
+    assets = {name: {"href": f"https://archive.invalid/{name}.tif"} for name in ("nir", "scl")}
+    return {"id": identifier, "bbox": box, "properties": defaults | properties, "assets": assets}

@@ -38,9 +38,12 @@ HEADER = 2**14
 MISSING = re.compile(r"response code: (404|410)|key does not exist")
 DAMAGED = re.compile(r"not recognized as|TIFFReadDirectory|got [1-9]\d* bytes|decod", re.I)
 
-#: End of the hosts whose links need a signature, and the seconds after which the wait for it ends.
+#: End of the hosts whose links need a signature.
 AZURE = ".blob.core.windows.net"
-PATIENCE = 60.0
+
+#: Further requests for a signature, and the seconds after which the wait for it ends. The client
+#: has no time-out, and its ten attempts would take seven minutes.
+TOKEN_RETRIES, PATIENCE = 4, 60.0
 
 KEYS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 BILLED = f"AWS bills you for the transfer: to agree, set AWS_REQUEST_PAYER=requester, {KEYS}"
@@ -102,9 +105,10 @@ def sign_link(link: str) -> str:
         from planetary_computer import sas
         from planetary_computer.utils import parse_blob_url
 
-    # The client has no time-out, and its ten attempts would take seven minutes.
     with ThreadPool(1) as pool:
-        token = pool.apply_async(sas.get_token, parse_blob_url(address), {"retry_total": 4})
+        token = pool.apply_async(
+            sas.get_token, parse_blob_url(address), {"retry_total": TOKEN_RETRIES}
+        )
         token.wait(PATIENCE)
     try:
         return str(token.get(0).sign(link).href)

@@ -93,9 +93,10 @@ def list_scenes(
         placed = {each: _place(each, grid) for each in set(grids)}
         scenes.loc[sound.index, ["resampled", "reason"]] = [placed[n] for n in grids[sound.id]]
         sound = scenes[scenes.reason == ""]
-    passes = find_passes(pd.DataFrame({"time": sound.date, "orbit": sound.orbit.fillna(0)}))
-    for _, tiles in sound.groupby(passes):
-        for row, column, value in _join_pass(tiles, box_polygon(glacier.bbox)):
+
+    box = box_polygon(glacier.bbox)
+    for _, tiles in sound.groupby(_number_passes(sound)):
+        for row, column, value in _join_pass(tiles, box):
             scenes.loc[row, column] = value
 
     is_used = scenes.reason == ""
@@ -116,6 +117,13 @@ def _place(stored: GeoBox | None, grid: GeoBox) -> tuple[str, str]:
         return describe_difference(stored, grid), ""
     kind = "coarse" if size > grid.affine.a else "fine"
     return "", f"its pixels of {size:g} m are too {kind} for the study's of {grid.affine.a:g} m"
+
+
+def _number_passes(scenes: pd.DataFrame) -> Any:
+    """Number the passes; an item without an orbit shares that of another of the same moment."""
+    images = pd.DataFrame({"time": scenes.date, "orbit": 0})
+    stated = scenes.orbit.groupby(find_passes(images)).transform("max")
+    return find_passes(images.assign(orbit=scenes.orbit.fillna(stated).fillna(0)))
 
 
 def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any, str, str]]:

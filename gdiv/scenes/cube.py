@@ -8,7 +8,14 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.pixels.arrays import Image
-from gdiv.scenes.fetch import Lattice, Square, one_per_chunk, open_numbers, read_square
+from gdiv.scenes.fetch import (
+    Lattice,
+    Square,
+    advising_to_fetch,
+    one_per_chunk,
+    open_numbers,
+    read_square,
+)
 from gdiv.scenes.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale, pixel_centres
 from gdiv.scenes.load import File
 from gdiv.scenes.passes import complete_orbits, join_tiles
@@ -106,5 +113,6 @@ def _find_excess(chunk: Any, lattice: Lattice) -> Image:
     (tiles,) = chunk
     if not tiles:
         return np.zeros(1, np.float32)
-    samples = [thin_out(read_tiles(tiles, lattice, square), lattice) for square in lattice.squares]
+    with advising_to_fetch():
+        samples = [thin_out(read_tiles(tiles, lattice, each), lattice) for each in lattice.squares]
     return np.array([OFFSET if is_too_dark(np.concatenate(samples)) else 0], np.float32)

@@ -8,7 +8,8 @@ import math
 import shutil
 import threading
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from itertools import product
 from pathlib import Path
 from statistics import mean
@@ -161,7 +162,18 @@ def _read_chunk(files: Any, rows: Any, columns: Any, lattice: Lattice) -> Image:
     square = int(top + rows[0]) // lattice.side, int(left + columns[0]) // lattice.side
     if square not in lattice.squares:
         return np.full((1, len(rows), len(columns)), np.nan, np.float32)
-    return read_square(files[0], lattice, square)[None]
+    with advising_to_fetch():
+        return read_square(files[0], lattice, square)[None]
+
+
+@contextmanager
+def advising_to_fetch() -> Iterator[None]:
+    """Add the remedy to the error of a damaged file; a lazy cube cannot drop its scene."""
+    try:
+        yield
+    except DamageError as error:
+        remedy = "leave this scene out, as gdiv.open_glacier does with fetch=True"
+        raise DamageError(f"{error}; {remedy}") from None
 
 
 def read_square(file: File, lattice: Lattice, square: Square) -> Image:

@@ -1,4 +1,4 @@
-"""Grids of a study and of an archive."""
+"""The grid of a study, and its projection."""
 
 import numpy as np
 import pytest
@@ -7,7 +7,6 @@ from odc.geo.geobox import GeoBox
 from pyproj import Transformer
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.grid import (
     box_polygon,
     false_northing,
@@ -17,31 +16,6 @@ from gdiv.scenes.grid import (
     study_grid,
     utm_half,
 )
-
-
-def test_grid_aligns_with_the_pixels_of_the_archive(twin):
-    grid, item = twin["grid"], next(i for i in twin["items"] if "nir" in i["assets"])
-    transform = item["assets"]["nir"]["proj:transform"]
-    assert (grid.affine.c - transform[2]) % 10 == 0 and (grid.affine.f - transform[5]) % 10 == 0
-    assert grid.shape[0] % 4 == grid.shape[1] % 4 == 0
-
-
-def test_an_unusual_pixel_size_is_kept(glacier):
-    item = make_item("a", [6.08, 0, 330001, 0, -6.08, 5090003], 32632)
-    grid = grid_of_items([item], "nir", glacier)
-    offset = (grid.affine.c - 330001) / 6.08
-    assert abs(grid.resolution.x) == 6.08 and offset == pytest.approx(round(offset), abs=1e-6)
-
-
-def test_a_missing_transform_raises_an_error(glacier):
-    with pytest.raises(ValueError, match="proj:transform is missing"):
-        grid_of_items([make_item("a", None, 32632)], "nir", glacier)
-
-
-def test_an_asset_that_no_scene_has_is_named_with_those_that_exist(glacier):
-    item = {"id": "a", "properties": {}, "assets": {"analytic": {"href": "a.tif"}}}
-    with pytest.raises(ValueError, match=r"no scene has an asset 'nir', only analytic; rename"):
-        grid_of_items([item], "nir", glacier)
 
 
 def test_study_grid_covers_the_bounding_box():
@@ -55,41 +29,6 @@ def test_study_grid_covers_the_bounding_box():
         and box.right >= corners[2]
         and box.top >= corners[3]
     )
-
-
-def make_item(name, transform, epsg=32718):
-    """Make an item of Landsat, which uses northern zones in both hemispheres."""
-    assets = {"nir": {"href": "a.tif", "proj:transform": transform}}
-    return {"id": name, "properties": {"proj:epsg": epsg}, "assets": assets}
-
-
-def test_zones_counted_from_north_and_south_are_one_projection():
-    glacier = load_catalog().glaciers["perito-moreno"]
-    south = grid_of_items([make_item("s", [30, 0, 600015, 0, -30, 4500015])], "nir", glacier)
-    north = grid_of_items(
-        [make_item("n", [30, 0, 600015, 0, -30, 4500015 - 1e7], 32618)], "nir", glacier
-    )
-    assert north == south
-    assert same_zone(32618, 32718) and not same_zone(32618, 32719)
-
-
-def test_the_most_common_pixels_define_the_grid():
-    glacier = load_catalog().glaciers["perito-moreno"]
-    items = [
-        make_item("coarse", [20, 0, 600000, 0, -20, 4500000]),
-        make_item("turned", [10, 1, 600000, 1, -10, 4500000]),
-        make_item("text", ["10", 0, 600000, 0, "-10", 4500000]),
-        make_item("fine", [10, 0, 600000, 0, -10, 4500000]),
-    ]
-    assert grid_of_items(items, "nir", glacier).resolution.x == 10
-
-
-def test_a_scene_across_180_degrees_does_not_cut_the_grid(glacier):
-    """The other scene covers half of the glacier's box."""
-    beside = glacier.model_copy(update={"bbox": (179.1, 65.0, 179.9, 65.4), "epsg": 32660})
-    item = make_item("a", [10, 0, 600000, 0, -10, 7300000], 32660)
-    items = [item | {"bbox": [178, 64, 179.5, 66]}, item | {"bbox": [-180.9, 64, -178.5, 66]}]
-    assert grid_of_items(items, "nir", beside).shape == study_grid(beside.bbox, 32660).shape
 
 
 @pytest.mark.parametrize(

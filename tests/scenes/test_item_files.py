@@ -2,12 +2,9 @@
 
 import json
 
-import pytest
 from places import file_source
-from planetary_computer.sas import SASToken
-from planetary_computer.settings import Settings
+from tiles import invent_item
 
-from gdiv.base.errors import UnreachableError
 from gdiv.catalog import load_catalog
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.item_files import adapt_to_items
@@ -76,21 +73,12 @@ def test_one_item_without_near_infrared_does_not_change_the_band(tmp_path):
     assert (source.image, source.mask) == ("B08", "SCL")
 
 
-@pytest.mark.slow
-def test_links_of_planetary_computer_are_signed_again(glacier, tmp_path, monkeypatch):
+def test_saved_signatures_of_planetary_computer_are_dropped(glacier, tmp_path):
     """Its client saves items with signatures that expire."""
     file = "https://sentinel2l2a01.blob.core.windows.net/sentinel2-l2/B08.tif"
-    path = write_items(tmp_path, {"B08": {"href": f"{file}?se=2020-08-03&sig=secret"}})
-    content = json.loads(path.read_text(encoding="utf-8"))
-    content["features"][0] |= {"id": "a", "properties": {"datetime": "2020-08-03T10:26:00Z"}}
-    path.write_text(json.dumps(content), encoding="utf-8")
+    item = invent_item() | {"assets": {"B08": {"href": f"{file}?se=2020-08-03&sig=secret"}}}
+    path = tmp_path / "items.json"
+    path.write_text(json.dumps({"features": [item]}), encoding="utf-8")
     source = adapt_to_items(file_source(path), path)
-    assert source.signing == "planetary-computer"
-    monkeypatch.setattr(Settings.get(), "sas_url", "http://127.0.0.1:9")
-    monkeypatch.setattr("gdiv.scenes.files.signing.RETRIES", 1)
-    with pytest.raises(UnreachableError, match="did not sign the links of .*check the network"):
-        find_items(source, glacier, [2020])
-    token = SASToken(token="sig=new", expiry="2030-01-01T00:00:00Z")
-    monkeypatch.setattr("planetary_computer.sas.get_token", lambda *container, **options: token)
-    (item,) = find_items(source, glacier, [2020])
-    assert item["assets"]["B08"]["href"] == file
+    (found,) = find_items(source, glacier, [2020])
+    assert source.signing == "planetary-computer" and found["assets"]["B08"]["href"] == file

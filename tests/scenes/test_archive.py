@@ -1,0 +1,239 @@
+"""Search scenes in files, and in a STAC service with faults on demand."""
+
+import json
+import re
+import socket
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pystac
+import pytest
+from local_archive import judge, make_source
+from places import file_source
+from small_world import write_scenes
+from stac_server import StacServer
+from tiles import invent_item
+
+from gdiv import find_items, open_glacier
+from gdiv.base.errors import SceneError, UnreachableError
+from gdiv.catalog import Season, load_catalog
+from gdiv.scenes import archive, downloads
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.clearest import require_enough
+
+pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
+YEARS = [2020, 2021, 2022]
+
+
+@pytest.fixture
+def server(twin_folder):
+    with StacServer(twin_folder) as server:
+        yield server
+
+
+def list_ids(items):
+    return [item["id"] for item in items]
+
+
+def test_a_service_gives_the_items_of_the_file_in_several_pages(server, glacier, twin):
+    assert list_ids(find_items(make_source(server), glacier, YEARS)) == list_ids(twin["items"])
+    assert server.searches > len(YEARS)
+
+
+@pytest.mark.parametrize("faults", [[429, 503], [500], ["reset"], ["slow"]], ids=str)
+def test_requests_to_a_busy_service_are_repeated(faults, server, glacier):
+    server.faults = list(faults)
+    assert len(find_items(make_source(server), glacier, [2021])) >= 4
+    assert not server.faults
+
+
+@pytest.mark.parametrize(
+    ("faults", "message"),
+    [([403], "HTTP 403"), (["malformed"], "JSON"), (["endless"], "same page"), ([503] * 99, "503")],
+)
+def test_a_failing_service_raises_one_error_that_names_it(faults, message, server, glacier):
+    server.faults = faults
+    with pytest.raises(UnreachableError, match=f"127.0.0.1.*{message}"):
+        find_items(make_source(server), glacier, [2021])
+    assert server.searches <= downloads.RETRIES + 1
+
+
+def test_a_service_that_is_down_raises_an_error(twin_folder, glacier):
+    with StacServer(twin_folder) as server:
+        source = make_source(server)
+    with pytest.raises(UnreachableError, match=r"no connection.*check the network"):
+        find_items(source, glacier, [2021])
+
+
+@pytest.mark.slow
+def test_a_slow_service_is_given_up(monkeypatch):
+    monkeypatch.setattr(downloads, "RETRIES", 1)
+    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(UnreachableError):
+        archive.open_service(f"http://127.0.0.1:{silent.getsockname()[1]}")
+
+
+def test_a_last_page_of_repeated_scenes_is_accepted(glacier, monkeypatch):
+    """Planetary Computer repeats scenes at the limits of pages."""
+    item = {"id": "a", "properties": {"datetime": "2021-08-03T10:26:00Z"}, "assets": {}}
+    pages = [{"features": [item, item | {"id": "b"}]}, {"features": [item]}]
+    search = SimpleNamespace(pages_as_dicts=lambda: pages)
+    client = SimpleNamespace(search=lambda **_: search)
+    monkeypatch.setattr(archive, "open_service", lambda _: client)
+    source = load_catalog().sources["earth-search"]
+    assert [found["id"] for found in find_items(source, glacier, [2021])] == ["a", "b"]
+
+
+def fill_2022(server, left):
+    """Serve a Collection 1 that has only `left` scenes of 2022; return its source and its ids."""
+    early = [item for item in server.items if item["properties"]["datetime"] < "2022"]
+    held = early + [item for item in server.items if item not in early][:left]
+    server.items += [item | {"collection": "sentinel-2-c1-l2a"} for item in held]
+    return make_source(server, "earth-search-c1"), list_ids(held)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("left", [0, 1])
+def test_a_season_that_collection_1_lacks_is_filled_and_marked(left, server, glacier, twin):
+    source, held = fill_2022(server, left)
+    table = judge(find_items(source, glacier, YEARS), source, glacier, twin)
+    used = table[table.verdict == "use"]
+    filled = used.reason.str.contains("filled from sentinel-2-l2a")
+    assert set(used.season_year[filled]) == {2022} and set(used.id[~filled]) <= set(held)
+    assert used.offset.tolist() == twin["table"].query("verdict == 'use'").offset.tolist()
+
+
+def test_a_busy_filling_collection_costs_no_year_and_a_missing_one_is_empty(server, glacier):
+    source, held = fill_2022(server, 1)
+    server.faults = [None, *[429] * 99]
+    with pytest.raises(UnreachableError, match="429"):
+        find_items(source, glacier, [2022])
+    server.faults = [None, 404]
+    assert list_ids(find_items(source, glacier, [2022])) == held[-1:]
+
+
+@pytest.mark.slow
+def test_only_an_empty_reply_leads_to_the_next_source(small_world, use_catalog):
+    small_world.items += write_scenes(small_world.folder, "16-00001", ["2021-06-01", "2021-08-01"])
+    with pytest.warns(UserWarning, match="trying the next source"):
+        assert open_glacier("Zongo", (2021, 2021)).sizes["scene"] == 2
+    small_world.faults = [503] * (downloads.RETRIES + 1)  # the next source would answer
+    with pytest.raises(UnreachableError, match="503"):
+        open_glacier("Zongo", (2021, 2021))
+
+
+def test_a_season_without_scenes_raises_an_error(glacier, twin_folder):
+    with pytest.raises(SceneError, match="none within 2018-06-15 to 2018-10-15"):
+        find_items(file_source(twin_folder / "items.json"), glacier, [2018])
+
+
+def test_a_missing_file_raises_an_error(glacier, tmp_path):
+    with pytest.raises(SceneError, match="could not be read"):
+        find_items(file_source(tmp_path / "none.json"), glacier, [2020])
+
+
+@pytest.mark.slow
+def test_local_images_are_located_by_their_files(glacier, twin, twin_folder, tmp_path):
+    """Items may lack the projection, or describe the scene before its files were cropped."""
+    content = json.loads((twin_folder / "items.json").read_text(encoding="utf-8"))
+    for number, item in enumerate(content["features"]):
+        del item["properties"]["proj:epsg"]
+        for asset in item["assets"].values():
+            asset["href"] = str(twin_folder / asset["href"])
+            asset["proj:transform"] = [10, 0, 0, 0, -10, 0] if number % 2 else None
+    path = tmp_path / "items.json"
+    path.write_text(json.dumps(content), encoding="utf-8")
+    items = find_items(file_source(path), glacier, [2020, 2021, 2022])
+    assert grid_of_items(items, "nir", glacier) == twin["grid"]
+    table = judge(items, file_source(path), glacier, twin)
+    assert table.reason.tolist() == twin["table"].reason.tolist()
+
+
+def test_images_of_other_seasons_are_not_opened(twin, glacier, monkeypatch):
+    """Each would take time on a network drive."""
+    locate = Mock(wraps=archive.list_layers)
+    monkeypatch.setattr(archive, "list_layers", locate)
+    items = find_items(twin["source"], glacier, [2020])
+    assert 0 < locate.call_count <= len(items)
+
+
+def test_relative_links_of_a_static_catalog_are_resolved(glacier, twin, tmp_path):
+    """pystac saves items with links relative to their own files."""
+    catalog = pystac.Catalog("a", "scenes")
+    catalog.add_items(pystac.Item.from_dict(item) for item in twin["items"])
+    catalog.normalize_hrefs(str(tmp_path / "catalog"))
+    catalog.make_all_asset_hrefs_relative()
+    catalog.save(pystac.CatalogType.SELF_CONTAINED)
+    saved = pystac.Catalog.from_file(str(tmp_path / "catalog" / "catalog.json"))
+    with pytest.raises(SceneError, match=r"not an ItemCollection; .*save_object"):
+        find_items(file_source(tmp_path / "catalog" / "catalog.json"), glacier, [2020])
+    path = tmp_path / "items.json"
+    pystac.ItemCollection(saved.get_items(recursive=True)).save_object(str(path))
+    items = find_items(file_source(path), glacier, [2020, 2021, 2022])
+    links = {item["id"]: item["assets"]["scl"]["href"] for item in items}
+    assert links == {item["id"]: item["assets"]["scl"]["href"] for item in twin["items"]}
+
+
+@pytest.mark.parametrize(
+    ("box", "found"),
+    [
+        ([179.5, 65.9, -179.5, 66.3], True),
+        ([179.9, 65.9, 180.4, 66.3], True),
+        ([-179.9, 65.9, -179.0, 66.3], True),
+        ([178.0, 65.9, 179.0, 66.3], False),
+        ([-180.0, 66.5, 180.0, 67.0], False),
+    ],
+)
+def test_scenes_are_found_over_a_box_across_180_degrees(box, found, glacier, tmp_path):
+    item = invent_item(box=box)
+    (tmp_path / "items.json").write_text(json.dumps({"features": [item]}))
+    wrapped = glacier.model_copy(update={"bbox": (179.7, 66.0, -179.7, 66.2), "epsg": 32660})
+    source = file_source(tmp_path / "items.json")
+    if found:
+        assert len(find_items(source, wrapped, [2020])) == 1
+    else:
+        with pytest.raises(SceneError, match="has 0 scenes"):
+            find_items(source, wrapped, [2020])
+
+
+def test_a_missing_season_names_sources_that_hold_it(glacier, twin, twin_folder):
+    with pytest.raises(SceneError, match="2016: 0 usable") as partly:
+        require_enough(twin["table"], glacier, [2016, 2020])
+    with StacServer(twin_folder) as server, pytest.raises(SceneError) as wholly:
+        find_items(make_source(server), glacier, [2016])
+    for error in (partly, wholly):
+        keys = re.search("--source (.*)", str(error.value))[1].split(", ")
+        assert keys[0] == "planetary-computer" and "earth-search" not in keys
+        assert not any("hls" in key for key in keys)
+    assert "hls" not in archive.suggest_sources([2020, 2021])
+
+
+def test_landsat_is_suggested_for_the_years_before_sentinel_2():
+    assert archive.suggest_sources([2014]).endswith(
+        "--source earth-search-landsat, planetary-computer-landsat"
+    )
+
+
+def test_real_items_are_brought_into_the_current_version(stac_items, glacier, tmp_path):
+    for path in stac_items:
+        item = json.loads(path.read_text(encoding="utf-8"))
+        (tmp_path / "items.json").write_text(json.dumps({"features": [item | {"bbox": None}]}))
+        whole_year = glacier.model_copy(update={"season": Season(start="01-01", end="12-31")})
+        year = int(item["properties"]["datetime"][:4])
+        (found,) = find_items(file_source(tmp_path / "items.json"), whole_year, [year])
+        assert found["stac_version"] == pystac.get_stac_version(), path.name
+
+
+def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier):
+    undated = {"id": "undated", "properties": {}}
+    client = archive.open_client(twin["source"], [*twin["items"], undated])
+
+    def search(**query):
+        return [item["id"] for item in client.search(**query).items_as_dicts()]
+
+    dates = {item["id"]: item["properties"]["datetime"][:10] for item in twin["items"]}
+    of_2021 = [name for name, day in dates.items() if day.startswith("2021")]
+    assert 0 < len(of_2021) < len(dates)
+    period = f"{dates[of_2021[0]]}/{dates[of_2021[-1]]}"
+    assert search(bbox=glacier.bbox, datetime=period) == of_2021
+    assert search(datetime="2020-01-01/..") == list(dates)
+    assert search(bbox=(100, 0, 101, 1)) == []
