@@ -93,10 +93,13 @@ def fill_archive(archive: Archive, swiss: Path | None, profile: str) -> list[Ite
     return items
 
 
-def check_loading(study: Study, served: int, traffic: dict[str, Traffic]) -> dict[str, bool]:
+def check_loading(
+    study: Study, served: int, traffic: dict[str, Traffic], estimate: float
+) -> dict[str, bool]:
     """Check what notebooks 01 and 02 have read from the servers."""
     claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
     has_pixels = study.open("cube").reflectance.notnull().any(["y", "x"])
+    read = traffic["images"].bytes
     return {
         "no notebook shows an empty table or the warning of a library": not any(
             BLEMISH.search(path.read_text("utf-8"))
@@ -110,10 +113,13 @@ def check_loading(study: Study, served: int, traffic: dict[str, Traffic]) -> dic
             study.synthetic == (study.key == TWIN[0])
         ),
         "no request failed": not any(each.failed for each in traffic.values()),
+        f"gdiv search estimated {estimate / 1e6:.1f} MB of images, within 30 %": (
+            abs(estimate - read) <= ESTIMATE_TOLERANCE * read
+        ),
     }
 
 
-def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> dict[str, bool]:
+def check_result(study: Study) -> dict[str, bool]:
     """Check that the run is complete and reports its errors; accuracy on real ice is not judged."""
     claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
     record = read_record(study.folder / "run.json")
@@ -121,7 +127,6 @@ def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> 
     years = [period[-1] for period in study.glacier.years.periods]
     has_vector = annual_velocity(study.open("stack")).v.notnull().any(["y", "x"])
     surveys = int(study.stakes().year.isin(has_vector.year.values).sum())
-    read = traffic["images"].bytes
     checks = {
         f"all {len(notebooks)} notebooks have run": set(notebooks) <= set(record),
         f"the stack has a velocity for {', '.join(map(str, years))}": (
@@ -131,9 +136,6 @@ def check_result(study: Study, traffic: dict[str, Traffic], estimate: float) -> 
         "the solver and the network of both recipes each have a mosaic": all(
             bool(study.open(name).vx.notnull().any())
             for name in (*(f"mosaic-{each}" for each in CHAIN), *JOINT_MAPS.values())
-        ),
-        f"gdiv search estimated {estimate / 1e6:.1f} MB of images, within 30 %": (
-            abs(estimate - read) <= ESTIMATE_TOLERANCE * read
         ),
     }
     if study.synthetic:
@@ -154,18 +156,19 @@ def check_study(
     options += ["--catalog", str(catalog)]
     options += ["--only", "01,02"] if arguments.loading else []
     print(f"{served} scenes at {archive.stac_url}\ngdiv run {key} {' '.join(options)}", flush=True)
-    # The outline of this archive must not enter the user's cache.
+    # The files of this archive must not enter the user's cache.
     with environment(GDIV_CATALOG=str(catalog), XDG_CACHE_HOME=str(archive.folder / "cache")):
+        estimate = plan_run(key, profile, source).bytes_read  # before the cache is filled
+        archive.take_traffic()
         if subprocess.run([sys.executable, "-m", "gdiv", "run", key, *options]).returncode:
             return {"the study has run": False}
         if arguments.resume:
             return {"the study has run": True}
         traffic = archive.take_traffic()
-        estimate = plan_run(key, profile, source).bytes_read
         study = open_study(key, profile, source, WORKSPACE)
-        checks = check_loading(study, served, traffic)
+        checks = check_loading(study, served, traffic, estimate)
         if not arguments.loading:
-            checks |= check_result(study, traffic, estimate)
+            checks |= check_result(study)
         # The results can then be opened without the servers.
         study.outline().to_crs(4326).to_file(WORKSPACE / "outline.geojson")
     counts = {kind: each._asdict() for kind, each in traffic.items()}

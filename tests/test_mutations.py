@@ -11,12 +11,12 @@ import geopandas as gpd
 import pytest
 import shapely
 import yaml
-from gdiv.scenes.judging.verdicts import screen_scenes
 
 from gdiv.base.errors import StudyError
 from gdiv.catalog import CatalogError
 from gdiv.catalog.loading import CATALOG_FILE, _validate
 from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import list_scenes
 from gdiv.scenes.outlines import read_outline
 from gdiv.study.runner.run import check_parameters, notebooks
 from gdiv.validation.stakes import read_stakes
@@ -50,14 +50,14 @@ def changed(value, path, new):
 @pytest.mark.slow
 def test_every_mutation_of_an_item_leaves_the_other_scenes_unchanged(twin, glacier):
     items = twin["items"][::4]
-    plain = screen_scenes(items, twin["source"], glacier)
+    plain, _ = list_scenes(items, twin["source"], glacier, twin["grid"])
     others = plain.verdict[1:].tolist()
     count = 0
     for path, value in itertools.product(list(leaves(items[0])), VALUES):
         mutated = [changed(items[0], path, value), *items[1:]]
-        table = screen_scenes(mutated, twin["source"], glacier)
+        table, _ = list_scenes(mutated, twin["source"], glacier, twin["grid"])
         assert len(table) == len(items), (path, value)
-        # A scene may only lose its duplicate or its partner.
+        # A scene may only lose its duplicate.
         assert sum(a != b for a, b in zip(table.verdict[1:], others, strict=True)) <= 1, path
         assert table.reason.str.len().gt(0).all(), (path, value)
         grid = grid_of_items(mutated, twin["source"].image, glacier)

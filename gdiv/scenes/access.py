@@ -7,16 +7,19 @@ damaged in every attempt while the server answers, raises a DamageError.
 import re
 import threading
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
 from multiprocessing.pool import ThreadPool
 from typing import Any
 from urllib.parse import urlparse, urlsplit
 
+import dask
+import numpy as np
 import rasterio
 import requests
 from odc.geo.geobox import GeoBox
+from rasterio.enums import MaskFlags
 from rasterio.env import get_gdal_config
 
 from gdiv.base.errors import InputError, SceneError, UnreachableError, requires
@@ -24,7 +27,7 @@ from gdiv.base.files import redacted, short_message
 from gdiv.catalog import Bucket, load_catalog
 from gdiv.pixels.arrays import Image
 from gdiv.scenes import downloads
-from gdiv.scenes.load import File, read_numbers
+from gdiv.scenes.load import CHUNK, File, list_voids, read_numbers
 from gdiv.scenes.placing import make_grid
 from gdiv.scenes.rasters import DamageError, gdal_name, gdal_options, open_raster
 
@@ -120,8 +123,8 @@ def sign_link(link: str) -> str:
         ) from None
 
 
-def request_numbers(file: File, grid: GeoBox) -> Image:
-    """Read the numbers of a remote file on a grid, in several attempts."""
+def request_numbers(file: File, grid: GeoBox, chunks: Sequence[tuple[int, int]]) -> list[Image]:
+    """Read some chunks of a grid, by row and column, from a remote file; in several attempts."""
     options = gdal_options(file["link"]) | bucket_options(file["bucket"])
     refusal = ""
     with _connection(file), rasterio.Env(**options):
@@ -129,9 +132,7 @@ def request_numbers(file: File, grid: GeoBox) -> Image:
             time.sleep(pause)
             link = sign_link(file["link"]) if file["is_signed"] else file["link"]
             try:
-                with open_raster(link) as header:  # which refuses formats that name other files
-                    stored = make_grid(header.shape, header.crs, header.transform, "its file")
-                    return compute_numbers({**file, "link": link, "grid": stored}, grid, options)
+                return _read_chunks({**file, "link": link}, grid, chunks, options)
             except (OSError, RuntimeError, InputError) as error:
                 causes = list_causes(error)
 
@@ -153,11 +154,24 @@ def request_numbers(file: File, grid: GeoBox) -> Image:
     )
 
 
-def compute_numbers(file: File, grid: GeoBox, options: Mapping[str, str]) -> Image:
-    """Read the numbers of a file on a grid in this thread, with some settings of GDAL."""
-    lazy = read_numbers([file], grid, max(grid.shape), options)
-    numbers: Image = lazy.compute(scheduler="synchronous", optimize_graph=False)[0]
-    return numbers
+def _read_chunks(
+    file: File, grid: GeoBox, chunks: Sequence[tuple[int, int]], options: Mapping[str, str]
+) -> list[Image]:
+    with open_raster(file["link"]) as header:  # which refuses formats that name other files
+        stored = make_grid(header.shape, header.crs, header.transform, "its file")
+        void = list_voids(file)[0]
+        is_plain = (
+            header.dtypes[0].startswith("uint")
+            and header.nodata in (None, void)
+            and MaskFlags.per_dataset not in header.mask_flag_enums[0]
+        )
+    file = {**file, "grid": stored}
+    if is_plain and np.isnan(file["nodata"]):  # GDAL then need not derive a mask
+        file |= {"void": void, "nodata": void}
+
+    lazy = read_numbers([file], grid, CHUNK, options).to_delayed(optimize_graph=False)[0]
+    parts = dask.compute(*(lazy[chunk] for chunk in chunks), scheduler="synchronous")
+    return [part[0] for part in parts]
 
 
 def list_causes(error: BaseException) -> list[BaseException]:

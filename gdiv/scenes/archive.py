@@ -237,16 +237,12 @@ def _with_position_of_file(item: Item, source: Source) -> Item:
         grid = metric_grid(list_layers(image["href"], "its file")[0].grid)
     except InputError:  # the scene is dropped later with this reason
         return item
-    image |= {
-        "proj:epsg": grid_crs(grid).epsg,
-        "proj:code": None,
-        "proj:wkt2": grid_crs(grid).to_wkt(),
-        "proj:transform": list(grid.affine)[:6],
-        "proj:shape": list(grid.shape),
-    }
+    crs = {"proj:epsg": grid_crs(grid).epsg, "proj:wkt2": grid_crs(grid).to_wkt()}
+    pixels = {"proj:transform": list(grid.affine)[:6], "proj:shape": list(grid.shape)}
+    image |= crs | pixels | {"proj:code": None}
     stated = dictionary(item.get("properties")).items()
     properties = {key: value for key, value in stated if not key.startswith("proj:")}
-    return item | {"properties": properties, "assets": item["assets"] | {source.image: image}}
+    return item | {"properties": properties | crs, "assets": item["assets"] | {source.image: image}}
 
 
 def _with_unique_ids(items: list[Item]) -> list[Item]:

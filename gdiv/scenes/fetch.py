@@ -31,7 +31,6 @@ from gdiv.pixels.windows import Window, shape_of
 from gdiv.scenes.access import (
     HEADER,
     bucket_options,
-    compute_numbers,
     describe_access,
     list_causes,
     request_numbers,
@@ -51,8 +50,9 @@ FOLDER = "scenes"
 #: Ground that is read around the ice, pixels. The stack uses 40; the rest frames its maps.
 RIM = 60
 
-#: Squares along a side that one request fetches: a block of Sentinel-2 in the archives.
-BATCH = 2
+#: Squares along a side of a block of Sentinel-2 in the archives, and along a side of a batch, which
+#: is read from one open file: 16 MB.
+BLOCK, BATCH = 2, 4
 
 #: As small as zlib makes the squares, and several times faster.
 CODEC = Blosc("zstd", clevel=1, shuffle=Blosc.SHUFFLE)
@@ -132,7 +132,7 @@ def make_lattice(
     """Divide a grid for some files. Local ones are not cached, and larger squares read faster."""
     if any(map(is_remote, files.link)):
         return Lattice(grid, wanted, corner)
-    return Lattice(grid, wanted, side=BATCH * CHUNK)
+    return Lattice(grid, wanted, side=BLOCK * CHUNK)
 
 
 def open_numbers(files: Sequence[File], lattice: Lattice) -> da.Array:
@@ -195,11 +195,13 @@ def read_square(file: File, lattice: Lattice, square: Square) -> Image:
 
 def read_now(file: File, grid: GeoBox) -> Image:
     """Read the numbers of a file on a grid at once, without the cache."""
+    lazy = read_numbers([file], grid, max(grid.shape), gdal_options(file["link"]))
     try:
-        return compute_numbers(file, grid, gdal_options(file["link"]))
+        numbers: Image = lazy.compute(scheduler="synchronous", optimize_graph=False)[0]
     except RuntimeError as error:
         reason = short_message(list_causes(error)[-1])
         raise DamageError(f"{file['id']} could not be read ({reason})") from None
+    return numbers
 
 
 def _batch_of(square: Square) -> Square:
@@ -210,14 +212,12 @@ def _fetch_batch(file: File, lattice: Lattice, square: Square) -> Image:
     """Fetch a square, with the missing ones that may share a block of the file with it."""
     batch = [each for each in lattice.squares if _batch_of(each) == _batch_of(square)]
     squares = sorted({square, *list_missing(file, lattice, batch)})
-    numbers = request_numbers(file, lattice.grid_of(squares))
-
-    parts = {}
-    for each, path in zip(squares, _cached_paths(file, lattice, squares), strict=True):
-        top, left = (each - np.min(squares, axis=0)) * lattice.side
-        parts[each] = numbers[top : top + lattice.side, left : left + lattice.side]
-        _write_cached(path, parts[each])
-    return parts[square]
+    top, left = np.min(squares, axis=0)
+    chunks = [(row - top, column - left) for row, column in squares]
+    parts = request_numbers(file, lattice.grid_of(squares), chunks)
+    for path, numbers in zip(_cached_paths(file, lattice, squares), parts, strict=True):
+        _write_cached(path, numbers)
+    return parts[squares.index(square)]
 
 
 def _cached_paths(file: File, lattice: Lattice, squares: Sequence[Square]) -> list[Path]:
@@ -245,11 +245,21 @@ def _read_cached(path: Path) -> Image | None:
             packed = members["blosc"]
     except (OSError, EOFError, ValueError, KeyError, zipfile.BadZipFile):
         return None
-    return np.frombuffer(CODEC.decode(packed), np.float32).reshape(CHUNK, CHUNK)
+    content = CODEC.decode(packed)
+    if len(content) > 2 * CHUNK**2:
+        return np.frombuffer(content, np.float32).reshape(CHUNK, CHUNK)
+    whole = np.frombuffer(content, np.uint16).reshape(CHUNK, CHUNK)
+    numbers = whole.astype(np.float32)
+    numbers[whole == 0] = np.nan
+    return numbers
 
 
 def _write_cached(path: Path, numbers: Image) -> None:
-    packed = np.frombuffer(CODEC.encode(np.ascontiguousarray(numbers)), np.uint8)
+    """Compress a square; whole numbers take two bytes, with zero for NaN."""
+    with np.errstate(invalid="ignore"):
+        whole = np.fmax(numbers, 0).astype(np.uint16)
+    is_whole = ((whole == numbers) & (whole > 0) | np.isnan(numbers)).all()
+    packed = np.frombuffer(CODEC.encode(whole if is_whole else numbers), np.uint8)
     try:
         with replacing(path) as partial:
             np.savez(partial, blosc=packed)
@@ -291,7 +301,8 @@ def estimate_bytes(files: Sequence[File], lattice: Lattice) -> tuple[float, floa
 
 
 def _typical_bytes(file: File, lattice: Lattice, squares: Sequence[Square]) -> float:
-    pixels = len(set(map(_batch_of, squares))) * (BATCH * lattice.side) ** 2
+    blocks = {(row // BLOCK, column // BLOCK) for row, column in squares}
+    pixels = len(blocks) * (BLOCK * lattice.side) ** 2
     return pixels * (CLASS_BYTES if file["band"] in CLASSES else BAND_BYTES)
 
 

@@ -46,13 +46,13 @@ def server(tmp_path):
         yield server
 
 
-def request(server, scheme="http"):
+def request(server, scheme="http", grid=GRID):
     file = {"id": "a", "time": pd.Timestamp("2020"), "band": "nir", "number": 1, "nodata": np.nan}
     file |= {"link": f"{server.url}/files/a.tif", "bucket": None, "is_signed": False}
     if scheme == "s3":
         file["link"] = f"s3://{server.buckets[0]}/a.tif"
         file["bucket"] = Bucket(access="public", endpoint=server.url)
-    return access.request_numbers(file, GRID)
+    return access.request_numbers(file, grid, [(0, 0)])[0]
 
 
 EVERY_WAY = pytest.mark.parametrize(
@@ -100,13 +100,12 @@ def test_a_missing_or_incomplete_file_is_damaged(size, scheme, server):
         request(server, scheme)
 
 
-def test_a_file_that_ends_before_the_wanted_block_is_damaged(server, monkeypatch):
+def test_a_file_that_ends_before_the_wanted_block_is_damaged(server):
     """GDAL gets no byte of it, as from a server that refuses."""
     path = server.folder / "a.tif"
     path.write_bytes(path.read_bytes()[:50_000])
-    monkeypatch.setitem(globals(), "GRID", GRID[260:, 260:])
     with pytest.raises(DamageError, match="got 0 bytes"):
-        request(server)
+        request(server, grid=GRID[260:, 260:])
 
 
 @EVERY_WAY

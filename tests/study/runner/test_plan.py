@@ -8,18 +8,17 @@ import numpy as np
 import pytest
 import rasterio
 from affine import Affine
-from local_archive import fetch_stack, judge_from, relocate
+from local_archive import judge_from
 from stac_server import StacServer
 
 from gdiv.catalog import CatalogError
 from gdiv.command import main
-from gdiv.scenes.clearest import load_cube
-from gdiv.scenes.cube import load_picture, scene_items
+from gdiv.scenes.archive_cube import load_bands
 from gdiv.study.runner.plan import format_plan, plan_run
 
 
 def test_scenes_pairs_and_costs_are_reported_without_reading_or_writing(
-    twin_folder, tmp_path, monkeypatch
+    twin_folder, tmp_path, monkeypatch, use_catalog
 ):
     monkeypatch.chdir(tmp_path)
     with StacServer(twin_folder) as server:
@@ -34,7 +33,7 @@ def test_scenes_pairs_and_costs_are_reported_without_reading_or_writing(
     assert "training pairs: " in text and "MB to read and" in text
     assert "training: 20,000 steps" in text
     assert "unknown until pixels are read" in text
-    assert not list(tmp_path.iterdir())
+    assert not [path for path in tmp_path.rglob("*") if path.is_file()]
 
 
 def test_a_twin_has_nothing_to_search(capsys):
@@ -72,20 +71,16 @@ def write_tiles(source, target, names, margin):
 def test_the_bytes_to_read_are_those_that_the_server_counts(
     names, margin, glacier, twin, twin_folder, tmp_path, use_catalog
 ):
-    """Each notebook has a server of its own, since GDAL caches blocks within a process."""
+    """The plan has a server of its own, since GDAL caches headers within a process."""
     use_catalog(json.dumps({"glaciers": {"small": glacier.model_dump(exclude_defaults=True)}}))
     tiles = write_tiles(twin_folder, tmp_path, names, margin)
     with StacServer(tmp_path, items=tiles) as server:
         plan = plan_run("small", "full", server.url)
-    with StacServer(tmp_path, items=tiles) as first, StacServer(tmp_path, items=tiles) as second:
-        source, items, table = judge_from(first, glacier, twin)
-        load_picture(next(iter(scene_items(items, table).values())), source, twin["grid"])
-        load_cube(relocate(items, first, second), table, source, twin["grid"]).load()
-    with StacServer(tmp_path, items=tiles) as third:
-        fetch_stack(twin, glacier, relocate(items, first, third), source).load()
-    counted = first.bytes, second.bytes, third.bytes
-    print(plan.bytes_read, *counted)
-    assert plan.bytes_read == pytest.approx(sum(counted), rel=0.3)
+    with StacServer(tmp_path, items=tiles) as server:
+        source, items, table = judge_from(server, glacier, twin)
+        for band in {"nir", "red", "blue"}.intersection(names):
+            load_bands(items, table.dropna(subset="offset"), source, twin["grid"], [band]).load()
+    assert plan.bytes_read == pytest.approx(server.bytes, rel=0.3)
 
 
 @pytest.mark.slow
