@@ -1,11 +1,13 @@
 """The parts of the variance of a solution: the things that can go wrong."""
 
+import math
 from dataclasses import dataclass
 
 import numpy as np
+from scipy import ndimage
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL, PATCH
+from gdiv.pixels.cells import CELL, PATCH, WINDOW
 from gdiv.stack.fitting import LAGS
 from gdiv.stack.pairing import ANNUAL
 from gdiv.stack.prior import WEIGHTS
@@ -53,6 +55,8 @@ class Scales:
     fitted_score: float = 4.0
     #: Sigmas of the windows of a gap in the support, and of the ice around it, pixels.
     gap_windows: tuple[float, float] = (6.0, 32.0)
+    #: Largest ratio of the support that a gap lacks to that which it has.
+    gap_odds: float = 1.5
     #: Motion of ice of which nothing is measured, pixels in the main interval, and the weight of
     #: that guess, cells. It is that of an Alpine tongue in annual pairs of Sentinel-2.
     guessed_motion: float = 3.0
@@ -87,7 +91,7 @@ def variance_parts(state: Solution, system: System, gradients: Image, support: S
         "shear": _shear(state),
         "mixed": (state.velocity * mixed[:, None]) ** 2,
         "weak": loosely_along * (weak * local)[:, None] ** 2,
-        "gap": along * (find_gaps(state, support) * local)[:, None] ** 2,
+        "gap": along * (_gap_error(state, support) * local)[:, None] ** 2,
     }
     roughness = (ERRORS.usual_stiffness / state.stiffness) ** 0.5
     scaled = [roughness * FACTORS[name] ** 2 * parts[name] for name in FACTORS]
@@ -128,6 +132,15 @@ def held_back_variance(state: Solution, staying: Image) -> Image:
     pulled = np.minimum(speed, LAGS.mixed / state.stack.interval) * cells.ice
     share = staying.clip(0, HALF)
     return (ERRORS.held_back * share / (1 - share) * pulled)[:, None] ** 2
+
+
+def _gap_error(state: Solution, support: Support) -> Image:
+    """Error in a gap per local speed. A deep one hardly bounds its speed, and hides its ends."""
+    cells, gap = state.stack.cells, find_gaps(state, support)
+    side = 2 * math.ceil(WINDOW / CELL) + 1
+    deepest = cells.pick(ndimage.maximum_filter(cells.to_grid(gap), side)) * cells.ice
+    odds = np.minimum(deepest / (1 - deepest), ERRORS.gap_odds)
+    return np.maximum(gap, odds**2)
 
 
 def find_gaps(state: Solution, support: Support) -> Image:

@@ -133,6 +133,18 @@ def test_ice_that_turns_into_a_lake_gets_no_velocity_but_ice_in_shadow_does(is_l
     assert float(years.vx[:, :, 40:70].mean()) == pytest.approx(40, abs=2)
 
 
+def test_ice_without_texture_between_measured_ice_may_be_three_times_as_fast():
+    cube = Tongue(snow=0, angle=0, noise=0.5).render()
+    images, fall = cube.reflectance.values, cube.glacier.values.copy()
+    fall[:, :72] = fall[:, 104:] = False
+    noise = np.random.default_rng(0).normal(images.mean(), images.std(), images.shape)
+    images[:, fall] = noise[:, fall]
+    velocity = gdiv.velocity_from_stack(cube)
+    relative = (velocity.v_error / velocity.v)[56:72].median("y")
+    assert relative[76:100].min() > 0.6
+    assert relative[16:48].max() < 0.05, "the ice around it keeps its small errors"
+
+
 def test_fewer_and_noisier_scenes_state_a_coarser_resolution():
     tongues = Tongue(noise=0.5, snow=0), Tongue(noise=1.6, snow=0, scenes=3)
     sharp, blurred = (gdiv.velocity_from_stack(each.render()).resolution for each in tongues)
