@@ -76,6 +76,7 @@ def test_the_script_of_the_manual_maps_the_twin(
     page = (ROOT / "docs" / "howto" / "method_alone.md").read_text(encoding="utf-8")
     (script,) = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     outline = gpd.read_file(twin_folder / "outline.geojson").to_crs(twin["grid"].crs)
     outline.clip(twin["grid"].boundingbox.bbox).to_file("glacier.gpkg")
     names = {}

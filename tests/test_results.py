@@ -9,11 +9,11 @@ from places import ROOT
 
 sys.path.insert(0, str(ROOT / "results"))
 import recipe_inputs
-from gdiv.scenes.fetching import stack_cube
 from recipes import RECIPES, Recipe
 from refresh import describe_state, find_changes, make
 
 from gdiv.catalog import built_in_catalog
+from gdiv.scenes import choose
 from gdiv.validation.real_data import sets
 
 PUBLISHED = ROOT / "results" / "published"
@@ -65,9 +65,9 @@ def test_a_result_goes_stale_with_the_constants_data_and_profile_that_it_reads(r
     short = {"demo": catalog.profiles["demo"].model_copy(update={"train_steps": 10})}
     edited = catalog.model_copy(update={"profiles": short})
     monkeypatch.setattr(recipe_inputs, "built_in_catalog", lambda: edited)
-    monkeypatch.setattr(stack_cube, "MAX_SCENES", 5)
+    monkeypatch.setattr(choose, "MAX_SCENES", 5)
     monkeypatch.setattr(sets, "VERSION", "next")
-    changes = f"{stack_cube.__name__}.MAX_SCENES, swiss/rhone, profiles.demo"
+    changes = f"{choose.__name__}.MAX_SCENES, swiss/rhone, profiles.demo"
     assert describe_state(root, "a", RECIPE) == f"stale: {changes}"
 
 

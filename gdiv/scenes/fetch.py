@@ -63,6 +63,8 @@ BAND_BYTES, CLASS_BYTES = 1.5, 0.05
 #: Files of a band whose headers are read for an estimate.
 SAMPLED = 5
 
+#: Remedies for a damaged file in a lazy cube, and for a full cache.
+LEAVE_OUT = "leave this scene out, as gdiv.open_glacier does with fetch=True"
 ADVICE = "free some space, or set XDG_CACHE_HOME to a folder on another disk; the command resumes"
 
 #: NumPy parses the header of an array as Python, which version 3.11 cannot do in two threads.
@@ -172,8 +174,7 @@ def advising_to_fetch() -> Iterator[None]:
     try:
         yield
     except DamageError as error:
-        remedy = "leave this scene out, as gdiv.open_glacier does with fetch=True"
-        raise DamageError(f"{error}; {remedy}") from None
+        raise DamageError(f"{error}; {LEAVE_OUT}") from None
 
 
 def read_square(file: File, lattice: Lattice, square: Square) -> Image:

@@ -11,8 +11,6 @@ import rasterio
 import shapely
 import xarray as xr
 import yaml
-from gdiv.scenes.local.folder import describe_files
-from gdiv.scenes.useful import load_useful, select_useful
 from rasters import write_geotiff
 
 import gdiv
@@ -20,14 +18,15 @@ from gdiv import paper
 from gdiv.base.errors import StudyError
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.joint_network import set_by_hand
-from gdiv.scenes.archive_cube import select_clear
 from gdiv.scenes.best_pairs import choose_best_sets
-from gdiv.scenes.folder_items import write_items
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.study import story
 from gdiv.study.annual import score_stack, solve_labels, solve_stack, stack_product
 from gdiv.study.own_glacier import describe_glacier
 from gdiv.study.stored.run_record import read_run, write_run
 from gdiv.study.story.paper_years import SOLVER, list_years, name_result, open_years
+from gdiv.study.useful_scenes import load_useful, open_paired, select_useful
 from gdiv.validation.stakes import score_stakes
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
@@ -54,7 +53,8 @@ def write_scenes(folder):
         for name, x in {"on the map": EAST + 1600, "beside it": EAST + 9000}.items()
     ]
     pd.DataFrame(surveys).to_csv(folder / "stakes.csv", index=False)
-    entry = describe_glacier(describe_files(folder), folder / "outline.geojson", "Four", 100)
+    write_items(folder, scenes := describe_scenes(Folder(folder)))
+    entry = describe_glacier(scenes, folder / "outline.geojson", "Four", 100)
     (folder / "catalog.yaml").write_text(yaml.safe_dump({"glaciers": {"four": entry}}))
     return folder / "catalog.yaml"
 
@@ -65,7 +65,7 @@ def study(tmp_path_factory):
     folder = tmp_path_factory.mktemp("four")
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("GDIV_CATALOG", str(write_scenes(folder)))
-        study = gdiv.open_study("four", "smoke", str(write_items(folder)), folder / "run")
+        study = gdiv.open_study("four", "smoke", str(folder / "items.json"), folder / "run")
     glacier, source = study.glacier, study.source
     study.save("items", items := gdiv.find_items(source, glacier, study.seasons))
     masks = gdiv.make_masks(study.outline(), study.grid)
@@ -84,10 +84,8 @@ def study(tmp_path_factory):
 def save_scenes(study, scenes, masks):
     """Save the verdicts, and then the cubes and the masks as notebook 02 does."""
     study.save("scenes", scenes)
-    items, ice = study.open("items"), masks.glacier.values
-    useful, bands = select_useful(items, scenes, study.source)
-    study.save("all-scenes", load_useful(items, useful, bands, study.source, study.grid, ice))
-    study.save("cube", select_clear(study.open("all-scenes"), study.source))
+    study.save("all-scenes", load_useful(study, *select_useful(study), masks.glacier.values))
+    study.save("cube", open_paired(study))
     study.save("masks", masks)
 
 

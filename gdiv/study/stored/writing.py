@@ -54,6 +54,7 @@ from gdiv.base.parallel import (
     showing_progress,
     single_blas_thread,
 )
+from gdiv.scenes.archive_stack import describe_loss
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.rasters import DamageError
 from gdiv.scenes.stac_items import dictionary
@@ -350,7 +351,9 @@ def scene_tasks(dataset: xr.Dataset, target: dict[str, Any]) -> dict[Part, Delay
                 scene = load_in_task(group.isel(region), READERS)
             except UnreachableError:
                 raise
-            except (DamageError, OSError, RuntimeError) as error:
+            except DamageError as error:
+                return describe_loss(error)
+            except (OSError, RuntimeError) as error:
                 return f"could not be read ({short_message(error)})"
             scene.to_zarr(region=region, **target)
         return None

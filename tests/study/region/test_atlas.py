@@ -12,12 +12,12 @@ import shapely
 import xarray as xr
 from browsing import needs_chromium, watch_page
 from damage import truncate
-from gdiv.scenes.fetching.cached import CachedAsset
 from two_layers import make_cube
 
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
+from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.stack.months import describe_months
 from gdiv.study.region import groups, member, running
 
@@ -47,9 +47,13 @@ def write_valley(folder):
 
 
 def run(region):
-    """Run the region in this process, and count the reads of each scene."""
+    """Run the region in this process, and count the fetches of each scene."""
     reads = Counter()
-    fetch = CachedAsset._fetch
+    fetch = ArchiveStack._fetch_scene
+
+    def count_fetch(scenes, files, bands):
+        reads[files[bands[0]][0]["scene"]] += 1
+        return fetch(scenes, files, bands)
 
     def run_here(keys, task, workers, rows, count):
         for key in keys:
@@ -61,9 +65,7 @@ def run(region):
         patch.delenv(OWN_CATALOG, raising=False)
         patch.setenv("XDG_CACHE_HOME", str(region.parent / "cache"))
         patch.setattr(running, "_run_pool", run_here)
-        patch.setattr(
-            CachedAsset, "_fetch", lambda a, s: reads.update([(a.item["id"], s)]) or fetch(a, s)
-        )
+        patch.setattr(ArchiveStack, "_fetch_scene", count_fetch)
         options = "--years 2020 2022 --min-area 0.1 --source scenes/items.json"
         assert main(["region", "ice.gpkg", "--run", *options.split()]) == 0
     return reads
@@ -89,9 +91,9 @@ def test_groups_follow_overlaps_up_to_a_size():
 
 
 @pytest.mark.run
-def test_neighbours_read_each_scene_once_and_connected_ice_is_one_stack(valley):
+def test_neighbours_fetch_each_scene_once_and_connected_ice_is_one_stack(valley):
     region, table, reads = valley
-    assert set(reads.values()) == {1} and len({scene for scene, _ in reads}) == 9
+    assert set(reads.values()) == {1} and len(reads) == 9
     assert table.solved_with[list(ROWS)].tolist() == ["slowing", "steady", "", ""]
     assert table.status["Unseen"] == "failed" and "two dates" in table.reason["Unseen"]
     assert len(json.loads((region / "collection.json").read_text())["links"]) == 3

@@ -36,6 +36,7 @@ def test_scenes_and_pairs_of_a_service_equal_those_of_a_file(flavour, smoke, tmp
     study.mkdir()
     shutil.copy(smoke / "twin" / "outline.geojson", study)
     with StacServer(scenes, signed=flavour == "planetary-computer") as server:
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
         monkeypatch.setenv("GDAL_HTTP_PROXY", server.url)
         monkeypatch.setenv("PC_SDK_SAS_URL", f"{server.url}/token")
         source = ["--source", f"{flavour}@{server.url}", "--workspace", str(study)]

@@ -4,14 +4,14 @@ import numpy as np
 import pytest
 import xarray as xr
 from counted_pairs import make_counted_pairs
-from gdiv.scenes.judging import verdicts
 from local_archive import load_lazily
 from stac_server import StacServer
 
 from gdiv.base.files import read_record, write_json
+from gdiv.study.stored.failed_reads import mark_unreadable
 from gdiv.study.stored.writing import ATTEMPT, write_dataset
 
-pytestmark = pytest.mark.usefixtures("short_waits")
+pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 
 
 def test_an_interrupted_save_resumes(tmp_path, monkeypatch):
@@ -98,20 +98,17 @@ def test_without_an_attempt_nothing_is_kept(counted, tmp_path, monkeypatch):
 @pytest.mark.slow
 def test_a_scene_lost_while_storing_is_omitted_and_reported(glacier, twin_folder, twin, tmp_path):
     with StacServer(twin_folder) as server:
-        data, table = load_lazily(server, glacier, twin, twin_folder)
+        data, table = load_lazily(server, glacier, twin)
         lost = str(data.scene.values[1])
-        server.broken = {f"{lost}/nir.tif": 500}
+        server.broken = {f"{lost}/nir.tif": 404}
         messages = write_dataset(data, tmp_path / "cube.zarr", glacier.epsg)
-    assert (
-        len(messages) == 1
-        and lost in messages[0]
-        and "could not be read" in messages[0]
-        and "127.0.0.1" not in messages[0]
-    )
+    (message,) = messages
+    assert message.startswith(f"{lost} could not be read") and "127.0.0.1" not in message
+    assert message.count("could not be read") == 1 and "fetch=True" not in message
     stored = xr.open_zarr(tmp_path / "cube.zarr", consolidated=False)
     assert lost not in stored.scene.values and stored.sizes["scene"] == data.sizes["scene"] - 1
     assert np.isfinite(stored.reflectance).any(("y", "x")).all(), "no scene is silently NaN"
-    after = verdicts.mark_unreadable(table, stored.scene.values).set_index("id")
+    after = mark_unreadable(table, stored.scene.values).set_index("id")
     assert after.verdict[lost] == "drop" and (after.verdict == "use").sum() == stored.sizes["scene"]
 
 
@@ -123,7 +120,7 @@ def test_an_interrupted_load_reads_no_scene_twice(glacier, twin_folder, twin, tm
             raise KeyboardInterrupt
 
     with StacServer(twin_folder) as server:
-        data, _ = load_lazily(server, glacier, twin, twin_folder)
+        data, _ = load_lazily(server, glacier, twin)
         with pytest.MonkeyPatch.context() as patched:
             patched.setattr("dask.system.cpu_count", lambda: 1)
             patched.setattr("gdiv.study.stored.writing.write_json", stop_before_the_last)
