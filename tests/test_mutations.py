@@ -49,7 +49,9 @@ def changed(value, path, new):
 
 @pytest.mark.slow
 def test_every_mutation_of_an_item_leaves_the_other_scenes_unchanged(twin, glacier):
-    items = twin["items"][::4]
+    items = copy.deepcopy(twin["items"][::4])
+    for item in items:  # the headers of local files would be read for each mutation
+        item["assets"] = {"nir": item["assets"]["nir"] | {"href": "https://archive.invalid/a.tif"}}
     plain, _ = list_scenes(items, twin["source"], glacier, twin["grid"])
     others = plain.verdict[1:].tolist()
     count = 0

@@ -14,7 +14,8 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.base.files import write_json
-from gdiv.scenes.folder_items import write_items
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.study import story
 from gdiv.study.runner import run
 from gdiv.study.stored.cluster import environment
@@ -97,7 +98,8 @@ class TinyStudy:
         self._write_image(self.root / "scenes" / "20210801.tif", 0)
         for name in INPUTS:
             self.change(name, self.values[name])
-        write_items(self.root / "scenes")
+        folder = self.root / "scenes"
+        write_items(folder, describe_scenes(Folder(folder)))
 
     @property
     def folder(self):

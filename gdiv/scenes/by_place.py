@@ -116,7 +116,8 @@ def grid_of_items(items: list[Item], asset: str, glacier: Glacier) -> GeoBox:
     """
     placed = _list_grids(items, asset, glacier.epsg)
     sizes = np.array([grid.affine.a for _, grid in placed])
-    years = np.array([str(item["properties"].get("datetime"))[:4] for item, _ in placed])
+    times = (dictionary(item.get("properties")).get("datetime") for item, _ in placed)
+    years = np.array([str(time)[:4] for time in times])
     step = Counter(sizes.tolist()).most_common(1)[0][0]
     # Coarser scenes are dropped, unless this would lose a year or leave one scene.
     kept = years[sizes <= COARSEST * step]
