@@ -84,7 +84,7 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[Item]
     try:
         search = _search_file if source.kind == "file" else _search_service
         items = search(source, glacier, years)
-    except FixableError:
+    except (FixableError, MemoryError):
         raise
     except Exception as error:  # a file or a service may hold anything
         if source.kind == "file":
