@@ -55,8 +55,10 @@ class Scales:
     fitted_score: float = 4.0
     #: Sigmas of the windows of a gap in the support, and of the ice around it, pixels.
     gap_windows: tuple[float, float] = (6.0, 32.0)
-    #: Largest ratio of the support that a gap lacks to that which it has.
-    gap_odds: float = 1.5
+    #: Parts of the support that a gap lacks where it starts to count as deep and where it does so
+    #: fully, and the error of a deep gap in units of that part.
+    deep_gap: tuple[float, float] = (0.5, 0.6)
+    deep_error: float = 2.25
     #: Motion of ice of which nothing is measured, pixels in the main interval, and the weight of
     #: that guess, cells. It is that of an Alpine tongue in annual pairs of Sentinel-2.
     guessed_motion: float = 3.0
@@ -139,8 +141,7 @@ def _gap_error(state: Solution, support: Support) -> Image:
     cells, gap = state.stack.cells, find_gaps(state, support)
     side = 2 * math.ceil(WINDOW / CELL) + 1
     deepest = cells.pick(ndimage.maximum_filter(cells.to_grid(gap), side)) * cells.ice
-    odds = np.minimum(deepest / (1 - deepest), ERRORS.gap_odds)
-    return np.maximum(gap, odds**2)
+    return np.maximum(gap, np.interp(deepest, ERRORS.deep_gap, (0, ERRORS.deep_error)))
 
 
 def find_gaps(state: Solution, support: Support) -> Image:
