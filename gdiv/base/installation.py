@@ -2,6 +2,7 @@
 
 import hashlib
 import os
+import sys
 from contextlib import suppress
 from functools import cache
 from importlib import import_module
@@ -51,6 +52,21 @@ def use_own_projections() -> None:
             os.putenv(name, os.environ.pop(name))
         with import_module("rasterio").Env():  # if it was imported first, this resets its search
             pass
+
+
+def has_address_cap() -> bool:
+    """Check whether ``ulimit -v`` caps the addresses of this process, as some batch systems do."""
+    if sys.platform != "linux":
+        return False
+    import resource
+
+    return resource.getrlimit(resource.RLIMIT_AS)[0] != resource.RLIM_INFINITY
+
+
+def keep_arrow_within_cap() -> None:
+    """Under such a cap, keep PyArrow from reserving a gigabyte. This must precede its import."""
+    if has_address_cap():
+        os.environ.setdefault("ARROW_DEFAULT_MEMORY_POOL", "system")
 
 
 @cache

@@ -11,6 +11,7 @@ import warnings
 
 from gdiv.base.errors import FixableError
 from gdiv.base.home import expand_home
+from gdiv.base.installation import has_address_cap
 from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.command import export, regions, scenes, studies
 from gdiv.command.parser import make_parser
@@ -84,12 +85,8 @@ COMMANDS = {
 
 def _save_addresses() -> None:
     """Let all threads share one heap if ``ulimit -v`` caps the addresses; each reserves 64 MB."""
-    if sys.platform == "linux":
-        import resource
-
-        mallopt = getattr(ctypes.CDLL(None), "mallopt", None)
-        if mallopt and resource.getrlimit(resource.RLIMIT_AS)[0] != resource.RLIM_INFINITY:
-            mallopt(-8, 1)  # M_ARENA_MAX
+    if has_address_cap() and (mallopt := getattr(ctypes.CDLL(None), "mallopt", None)):
+        mallopt(-8, 1)  # M_ARENA_MAX
 
 
 def main(argv: list[str] | None = None) -> int:

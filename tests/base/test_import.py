@@ -1,4 +1,4 @@
-"""Importing gdiv changes the process only where rasterio would fail."""
+"""Importing gdiv changes the process only where a library would fail."""
 
 import os
 import subprocess
@@ -28,9 +28,22 @@ import gc, os, sys
 before, touched = dict(os.environ), []
 sys.addaudithook(lambda event, of: event == "ctypes.dlsym" and touched.append(of[1]))
 gc.freeze = gc.set_threshold = None
-import gdiv, gdiv.command
+import gdiv
+assert dict(os.environ) == before
+import cv2, rasterio, threadpoolctl  # these libraries set variables of their own
+before = dict(os.environ)
+import gdiv.command
 assert gc.isenabled() and dict(os.environ) == before
 assert not {"mallopt", "omp_get_max_threads"} & set(touched)
+"""
+
+CAPPED = """
+import resource
+resource.setrlimit(resource.RLIMIT_AS, (8 << 30, 8 << 30))
+import gdiv, psutil, pyarrow
+before = psutil.Process().memory_info().vms
+pyarrow.array(range(1000))
+assert psutil.Process().memory_info().vms - before < 200e6
 """
 
 
@@ -47,6 +60,13 @@ def test_projections_are_found_whatever_another_program_has_set(name, first, tmp
     done = run(PROJECTIONS.format(name=name, first=first), **{name: str(tmp_path)})
     assert done.returncode == 0, done.stderr
     assert done.stdout.strip() == str(tmp_path), "other programs keep their setting"
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not cap addresses")
+def test_arrow_does_not_use_up_the_addresses_of_a_batch_job():
+    done = run(CAPPED)
+    assert done.returncode == 0, done.stderr
 
 
 @pytest.mark.slow
