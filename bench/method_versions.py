@@ -49,8 +49,9 @@ METHODS = {
     # tests/study/runner/test_steps.py guards these versions.
     "study": Method(
         " ".join(VERSIONS.values()),
-        """scenes/fetching/* scenes/stac/* scenes/inventory/* validation/* study/annual.py
-        study/job.py study/bases/* study/story/* velocity/derived/* velocity/ex*""",
+        """scenes/archive* scenes/choose.py scenes/clearest.py scenes/fetch.py scenes/inventory.py
+        validation/* study/annual.py study/job.py study/bases/* study/story/* velocity/derived/*
+        velocity/ex*""",
         "stack paper joint twin stakes loading",
     ),
     "maps": Method("", "velocity/*"),
