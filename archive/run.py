@@ -156,8 +156,8 @@ def check_study(
     options += ["--catalog", str(catalog)]
     options += ["--only", "01,02"] if arguments.loading else []
     print(f"{served} scenes at {archive.stac_url}\ngdiv run {key} {' '.join(options)}", flush=True)
-    # The files of this archive must not enter the user's cache.
-    with environment(GDIV_CATALOG=str(catalog), XDG_CACHE_HOME=str(archive.folder / "cache")):
+    # The files of this archive must enter neither the user's cache nor that of `gdiv glacier`.
+    with environment(GDIV_CATALOG=str(catalog), XDG_CACHE_HOME=str(archive.folder / "study")):
         estimate = plan_run(key, profile, source).bytes_read  # before the cache is filled
         archive.take_traffic()
         if subprocess.run([sys.executable, "-m", "gdiv", "run", key, *options]).returncode:

@@ -14,10 +14,10 @@ from multiprocessing.pool import ThreadPool
 from typing import Any
 from urllib.parse import urlparse, urlsplit
 
-import dask
 import numpy as np
 import rasterio
 import requests
+from dask.base import compute
 from odc.geo.geobox import GeoBox
 from rasterio.enums import MaskFlags
 from rasterio.env import get_gdal_config
@@ -170,7 +170,7 @@ def _read_chunks(
         file |= {"void": void, "nodata": void}
 
     lazy = read_numbers([file], grid, CHUNK, options).to_delayed(optimize_graph=False)[0]
-    parts = dask.compute(*(lazy[chunk] for chunk in chunks), scheduler="synchronous")
+    parts = compute(*(lazy[chunk] for chunk in chunks), scheduler="synchronous")
     return [part[0] for part in parts]
 
 

@@ -139,11 +139,11 @@ def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any
     )
 
     # The newest version, unless it shows much less. Versions differ in terrain and offset.
-    versions = dict(list(tiles.groupby(["baseline", "stated_offset"])))
-    shares = {key: shapely.union_all(own.shown).area / box.area for key, own in versions.items()}
-    newest = max(key for key, share in shares.items() if share >= max(shares.values()) - MAX_LOSS)
+    versions = [own for _, own in tiles.groupby(["baseline", "stated_offset"])]
+    shares = np.array([shapely.union_all(own.shown).area / box.area for own in versions])
+    newest = versions[np.flatnonzero(shares >= shares.max() - MAX_LOSS)[-1]]
     main, *others = sorted(
-        versions[newest].itertuples(),
+        newest.itertuples(),
         key=lambda tile: (tile.is_native, tile.share, tile.processed),
         reverse=True,
     )
@@ -169,13 +169,14 @@ def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any
 
 
 def _reason_to_use(scene: Any) -> str:
-    remarks = {
-        "in the stack": True,
-        f"filled from {scene.filled_from}": scene.filled_from,
-        f"joined from {scene.parts.count(SEPARATOR) + 2} tiles": scene.parts,
-        f"resampled: {scene.resampled}": scene.resampled,
-    }
-    return "; ".join(text for text, applies in remarks.items() if applies)
+    remarks = ["in the stack"]
+    if scene.filled_from:
+        remarks.append(f"filled from {scene.filled_from}")
+    if scene.parts:
+        remarks.append(f"joined from {len(list_tiles(scene))} tiles")
+    if scene.resampled:
+        remarks.append(f"resampled: {scene.resampled}")
+    return "; ".join(remarks)
 
 
 def find_cloudiest(scenes: pd.DataFrame, max_scenes: int) -> dict[Any, str]:

@@ -107,8 +107,9 @@ def judge_scenes(
     scenes = ArchiveStack(items, source, glacier, grid, glacier_mask, np.ones(grid.shape, bool))
     scenes.screen(most_scenes_of(source), ground=beside_mask)
     scenes.fetch(scenes.bands[:1])
+
     table = scenes.table
-    table["clear"] = table.clear.clip(upper=1 - table.no_data)
+    table["clear"] = table.clear.clip(upper=1 - table.no_data)  # a mask may classify a gap
     table["reason"] = table.reason.str.replace("in the stack", "clear")
     for scene in scenes.used.itertuples():
         if reason := _find_fault(scene, glacier):
@@ -163,12 +164,10 @@ def drop_without_partner(table: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
     """Drop the scenes without a partner in their orbit, unless the rule pairs any two orbits."""
     rule = glacier.pairing.rule
     used = table[table.verdict == "use"].fillna({"orbit": 0})
-    in_orbit = used.groupby("orbit").id.transform("size")
-    unsuited = (
-        used.groupby(["orbit", "season_year"]).id.transform("size") if rule == "annual" else 1
-    )
+    # The annual rule needs two seasons in an orbit, and the rule of intervals two scenes.
+    kinds = used.groupby("orbit")["season_year" if rule == "annual" else "id"].transform("nunique")
     table = table.copy()
-    for row, orbit in used.orbit[(in_orbit == unsuited) & (rule != "paper")].items():
+    for row, orbit in used.orbit[(kinds < 2) & (rule != "paper")].items():
         of_orbit = f" of orbit {orbit}" if orbit else ""
         in_season = " from another season" if rule == "annual" else ""
         reason = f"no partner: no other usable scene{of_orbit}{in_season}"

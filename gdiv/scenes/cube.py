@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from typing import Any
 
+import dask.array as da
 import numpy as np
 import pandas as pd
 import xarray as xr
@@ -104,7 +105,7 @@ def correct_offsets(cube: xr.Dataset, tiles: list[list[File]], lattice: Lattice)
     if not any(tiles):
         return cube
     meta = np.empty(0, np.float32)
-    excess = one_per_chunk(tiles).map_blocks(_find_excess, lattice=lattice, meta=meta)
+    excess = da.map_blocks(_find_excess, one_per_chunk(tiles), lattice=lattice, meta=meta)
     reflectance = cube.reflectance - xr.Variable("scene", excess)
     return cube.assign(reflectance=reflectance.assign_attrs(units="1"))
 

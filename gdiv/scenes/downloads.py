@@ -10,6 +10,7 @@ import os
 import ssl
 import sys
 import time
+import warnings
 import zipfile
 import zlib
 from collections.abc import Callable, Sequence
@@ -18,14 +19,16 @@ from pathlib import Path, PurePosixPath
 from typing import BinaryIO, TypeVar
 from urllib.parse import urlsplit
 
-import pooch
 import requests
 from requests.adapters import HTTPAdapter
-from tqdm import tqdm
+from tqdm import TqdmWarning, tqdm
 from urllib3 import Retry
 
 from gdiv.base.files import cache_folder, redacted, replacing, short_message
 from gdiv.base.installation import __version__
+
+with warnings.catch_warnings(action="ignore", category=TqdmWarning):  # a notebook without widgets
+    import pooch
 
 Content = TypeVar("Content")
 #: Seconds without a response after which a request is abandoned.

@@ -17,12 +17,10 @@ HEADINGS = {
     "no_data": "no data (%)",
     "shadow": "glacier in shadow (%)",
     "snow": "snow beside the glacier (%)",
+    "bare": "free of snow and shade (%)",
     "fresh_snow": "fresh snow on the glacier (%)",
     "cloud": "cloud over the glacier (%)",
-    "offset_flag": "flagged as removed",
-    "raster_offset": "offset in metadata",
     "offset": "correction applied",
-    "dark": "first percentile",
     "offset_reason": "reason for the offset",
     # pairs of scenes
     "reference_date": "reference",
