@@ -227,7 +227,7 @@ class Handler(BaseHTTPRequestHandler):
         is_header = self.headers.get("Range", "bytes=0-").startswith("bytes=0-")
         fault = None if is_header and server.spares_headers else server.fault_of(name)
         path = server.folder / name
-        if self.fail(fault if path.is_file() else 404):
+        if self.fail(fault or (None if path.is_file() else 404)):
             return None
         if fault == "page":
             return self.send(200, b"<html>Please log in</html>", {"Content-Type": "text/html"})

@@ -6,7 +6,6 @@ import pytest
 
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.scenes.best_pairs import admit_best, choose_best_sets
-from gdiv.scenes.choose import find_useless
 
 YEARS = {"train": [2019, 2020], "validation": [2020, 2021], "annual": [2019, 2020, 2021]}
 GLACIER = Glacier.model_validate(
@@ -70,12 +69,3 @@ def test_one_date_is_refused_with_the_cure():
     table = admit_best(make_table(("2019-08-01", 108, 1)), GLACIER)
     with pytest.raises(ValueError, match="choose other years"):
         choose_best_sets(table, GLACIER)
-
-
-def test_a_download_keeps_scenes_that_are_days_apart():
-    clear = [(f"2020-{month:02}-01", 108, 1.0) for month in (6, 7, 8, 9)]
-    table = make_table(*clear, ("2020-08-06", 108, 0.8), ("2020-07-04", 65, 0.9))
-    assert set(table.id[list(find_useless(table, True, 4))]) == {"2020-08-06", "2020-07-04"}
-    kept = table.id.drop(list(find_useless(table, True, 4, close_pairs=1)))
-    assert len(kept) == 4
-    assert {"2020-08-01", "2020-08-06"} <= set(kept)

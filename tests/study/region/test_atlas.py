@@ -12,12 +12,13 @@ import shapely
 import xarray as xr
 from browsing import needs_chromium, watch_page
 from damage import truncate
+from stac_server import StacServer
 from two_layers import make_cube
 
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.scenes.archive_stack import ArchiveStack
+from gdiv.scenes import fetch
 from gdiv.stack.months import describe_months
 from gdiv.study.region import groups, member, running
 
@@ -47,13 +48,13 @@ def write_valley(folder):
 
 
 def run(region):
-    """Run the region in this process, and count the fetches of each scene."""
+    """Run the region in this process, and count the downloads of each scene."""
     reads = Counter()
-    fetch = ArchiveStack._fetch_scene
+    request = fetch.request_numbers
 
-    def count_fetch(scenes, files, bands):
-        reads[files[bands[0]][0]["scene"]] += 1
-        return fetch(scenes, files, bands)
+    def count_request(file, *arguments):
+        reads[file["id"]] += 1
+        return request(file, *arguments)
 
     def run_here(keys, task, workers, rows, count):
         for key in keys:
@@ -65,7 +66,7 @@ def run(region):
         patch.delenv(OWN_CATALOG, raising=False)
         patch.setenv("XDG_CACHE_HOME", str(region.parent / "cache"))
         patch.setattr(running, "_run_pool", run_here)
-        patch.setattr(ArchiveStack, "_fetch_scene", count_fetch)
+        patch.setattr(fetch, "request_numbers", count_request)
         options = "--years 2020 2022 --min-area 0.1 --source scenes/items.json"
         assert main(["region", "ice.gpkg", "--run", *options.split()]) == 0
     return reads
@@ -75,9 +76,13 @@ def run(region):
 def valley(tmp_path_factory):
     region = tmp_path_factory.mktemp("valley") / "region"
     write_valley(region.parent)
-    with pytest.warns(UserWarning, match="show no motion"):
-        reads = run(region)
-    return region, pd.read_csv(region / "summary.csv", index_col="name").fillna(""), reads
+    file = region.parent / "scenes" / "items.json"
+    with StacServer(file.parent, items=[]) as server:
+        items = map(server.absolute, json.loads(file.read_text())["features"])
+        file.write_text(json.dumps({"type": "FeatureCollection", "features": list(items)}))
+        with pytest.warns(UserWarning, match="show no motion"):
+            reads = run(region)
+        yield region, pd.read_csv(region / "summary.csv", index_col="name").fillna(""), reads
 
 
 def open_product(region, key):
@@ -91,7 +96,7 @@ def test_groups_follow_overlaps_up_to_a_size():
 
 
 @pytest.mark.run
-def test_neighbours_fetch_each_scene_once_and_connected_ice_is_one_stack(valley):
+def test_neighbours_read_each_scene_once_and_connected_ice_is_one_stack(valley):
     region, table, reads = valley
     assert set(reads.values()) == {1} and len(reads) == 9
     assert table.solved_with[list(ROWS)].tolist() == ["slowing", "steady", "", ""]
