@@ -48,13 +48,14 @@ def write_valley(folder):
 
 
 def run(region):
-    """Run the region in this process, and count the downloads of each scene."""
+    """Run the region in this process, and count the downloads of each square."""
     reads = Counter()
     request = fetch.request_numbers
 
-    def count_request(file, *arguments):
-        reads[file["id"]] += 1
-        return request(file, *arguments)
+    def count_request(file, grid, chunks):
+        corners = (grid.affine @ (512 * column, 512 * row) for row, column in chunks)
+        reads.update((file["id"], file["band"], corner) for corner in corners)
+        return request(file, grid, chunks)
 
     def run_here(keys, task, workers, rows, count):
         for key in keys:
@@ -98,7 +99,7 @@ def test_groups_follow_overlaps_up_to_a_size():
 @pytest.mark.run
 def test_neighbours_read_each_scene_once_and_connected_ice_is_one_stack(valley):
     region, table, reads = valley
-    assert set(reads.values()) == {1} and len(reads) == 9
+    assert set(reads.values()) == {1} and len({scene for scene, *_ in reads}) == 9
     assert table.solved_with[list(ROWS)].tolist() == ["slowing", "steady", "", ""]
     assert table.status["Unseen"] == "failed" and "two dates" in table.reason["Unseen"]
     assert len(json.loads((region / "collection.json").read_text())["links"]) == 3
