@@ -69,7 +69,7 @@ def test_environment_and_pyproject_name_the_same_packages():
     ]
     conda_names = {"matplotlib": "matplotlib-base", "torch": "pytorch"}
     from_pip = {"gdiv", "opencv-python-headless", "stackstac"}  # with the package itself
-    wanted = set(CONDA_DRIVERS.values())  # the wheel of rasterio includes them
+    wanted = {f"libgdal-{name.lower()}" for name in CONDA_DRIVERS.values()}  # wheels have them
     for requirement in requirements:
         name = re.match(r"[\w-]+", requirement).group()
         # The file has no conditions; its pip step applies the bounds of single platforms.

@@ -162,7 +162,7 @@ def read_grid(item: Item, name: str) -> GeoBox | None:
 
 def _read_crs(position: Position, transform: Affine, box: Box | None) -> CRS:
     # pystac prepends the authority to every proj:epsg, so it may occur twice.
-    if code := re.fullmatch(r"(?:EPSG:)*(\d+)", str(position.code), re.I):
+    if code := re.fullmatch(r"(?:EPSG:)*(\d+)(?:\.0)?", str(position.code), re.I):
         # Planetary Computer states the southern half of a zone for some scenes in the north.
         is_southern = box and transform.f - DEGREE * box[3] > HALF_SOUTH
         return CRS(utm_half(int(code[1]), bool(is_southern)) if box else int(code[1]))

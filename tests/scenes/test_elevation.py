@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 import pyproj
 import pytest
+import rasterio
 import shapely
 from affine import Affine
 from odc.geo.geobox import GeoBox
@@ -117,9 +118,9 @@ def test_a_slope_in_degrees_keeps_its_position_on_a_wide_polar_grid(tmp_path):
     assert np.abs(error).max() < 0.02
 
 
-def test_a_model_in_a_foreign_bucket_is_read_without_agreeing_to_pay(glacier, tiles, monkeypatch):
+def test_a_model_in_a_foreign_bucket_is_read_without_agreeing_to_pay(glacier, tiles):
     with StacServer(tiles) as server:
         server.buckets.append("foreign")
-        monkeypatch.setenv("AWS_S3_ENDPOINT", server.url.removeprefix("http://"))
-        read_elevation("s3://foreign/a.tif", glacier, study_grid(glacier.bbox, glacier.epsg))
+        with rasterio.Env(AWS_S3_ENDPOINT=server.url.removeprefix("http://")):
+            read_elevation("s3://foreign/a.tif", glacier, study_grid(glacier.bbox, glacier.epsg))
     assert server.headers and not any("x-amz-request-payer" in each for each in server.headers)

@@ -4,6 +4,15 @@ import pyproj
 import pytest
 
 from gdiv.scenes import grid
+from gdiv.scenes.stac_items import read_box, read_grid
+
+NIR = {"href": "nir.tif", "proj:transform": [10, 0, 1, 0, -10, 2, 0, 0, 1]}
+
+
+def read_epsg(properties, asset=(), **item):
+    item |= {"properties": properties, "assets": {"nir": NIR | dict(asset)}}
+    found = read_grid(item, "nir")
+    return found and found.crs.epsg
 
 
 @pytest.mark.parametrize(
@@ -28,21 +37,18 @@ def test_a_box_across_180_degrees_is_two_rectangles(box, area):
     ],
 )
 def test_the_code_of_a_projection_is_found(fields, code):
-    assert grid.read_epsg({"properties": fields, "assets": {}}) == code
-    in_asset = {"properties": {}, "assets": {"nir": fields}}
-    assert grid.read_epsg(in_asset) == (code if "proj:wkt2" not in fields else None)
+    assert read_epsg(fields) == read_epsg({}, fields) == code
 
 
 def test_a_preview_in_another_projection_is_ignored():
-    bands = {name: {"proj:code": "EPSG:32632"} for name in ("red", "nir")}
-    assets = {"preview": {"proj:code": "EPSG:3857"}} | bands
-    assert grid.read_epsg({"properties": {}, "assets": assets}) == 32632
+    assets = {"preview": NIR | {"proj:code": "EPSG:3857"}, "nir": NIR | {"proj:code": "EPSG:32632"}}
+    assert read_grid({"properties": {}, "assets": assets}, "nir").crs.epsg == 32632
 
 
 def test_the_code_follows_from_a_definition_in_json():
     """STAC permits any one of three forms; the code is then null."""
     fields = {"proj:code": None, "proj:projjson": pyproj.CRS(32632).to_json_dict()}
-    assert grid.read_epsg({"properties": fields, "assets": {}}) == 32632
+    assert read_epsg(fields) == 32632
 
 
 @pytest.mark.parametrize(
@@ -50,17 +56,17 @@ def test_the_code_follows_from_a_definition_in_json():
 )
 def test_proj_parameters_do_not_count_as_a_definition(fields):
     """They can name a file, which an item must not make PROJ read."""
-    assert grid.read_epsg({"properties": fields, "assets": {}}) is None
+    assert read_epsg(fields) is None
 
 
 def test_a_transform_is_taken_from_the_asset_before_the_item():
     item = {
-        "properties": {"proj:transform": [20, 0, 0, 0, -20, 0]},
-        "assets": {"nir": {"proj:transform": [10, 0, 1, 0, -10, 2, 0, 0, 1]}, "scl": {}},
+        "properties": {"proj:epsg": 32632, "proj:transform": [20, 0, 0, 0, -20, 0]},
+        "assets": {"nir": NIR, "scl": {"href": "scl.tif"}},
     }
-    assert grid.read_transform(item, "nir") == [10, 0, 1, 0, -10, 2]
-    assert grid.read_transform(item, "scl") == [20, 0, 0, 0, -20, 0]
-    assert grid.read_transform(item, "red") is None
+    assert read_grid(item, "nir").affine[:6] == (10, 0, 1, 0, -10, 2)
+    assert read_grid(item, "scl").affine[:6] == (20, 0, 0, 0, -20, 0)
+    assert read_grid(item, "red") is None
 
 
 @pytest.mark.parametrize(
@@ -72,14 +78,10 @@ def test_a_transform_is_taken_from_the_asset_before_the_item():
     ],
 )
 def test_the_half_of_a_utm_zone_follows_from_the_northings(latitude, northing, stated, code):
-    item = {
-        "bbox": [6, latitude - 1, 7, latitude],
-        "properties": {"proj:code": stated},
-        "assets": {"nir": {"proj:transform": [30, 0, 399960, 0, -30, northing]}},
-    }
-    assert grid.read_epsg(item) == code
+    asset = {"proj:transform": [30, 0, 399960, 0, -30, northing]}
+    assert read_epsg({"proj:code": stated}, asset, bbox=[6, latitude - 1, 7, latitude]) == code
 
 
 def test_longitudes_beyond_180_degrees_are_converted():
-    assert grid.read_box({"bbox": [-180.5, -18, -178.5, -16]}) == (179.5, -18, -178.5, -16)
-    assert grid.read_box({"bbox": [-180, -18, 180, -16]}) == (-180, -18, 180, -16)
+    assert read_box({"bbox": [-180.5, -18, -178.5, -16]}) == (179.5, -18, -178.5, -16)
+    assert read_box({"bbox": [-180, -18, 180, -16]}) == (-180, -18, 180, -16)
