@@ -174,11 +174,11 @@ class Folder:
         for number, image in images.to_dict("index").items():
             name = image["file"]
             layer = within.get((name, image["layer"].time))
-            if path := find_mask(self.root / name, masks):
-                name = self._name(path)
+            if mask := find_mask(self.root / name, masks):
+                name = self._name(mask)
                 self.fates[name] = "used as the cloud mask of its scene"
                 try:
-                    layer = self._read_header(path)[0]._replace(description=path.name)
+                    layer = self._read_header(mask)[0]._replace(description=mask.name)
                 except DamageError as error:
                     self.note_damage(name, error)
                     continue

@@ -159,6 +159,7 @@ def _open_array(
 ) -> PairImage:
     if isinstance(image, xr.Dataset):
         raise InputError("a Dataset has several variables; choose one, such as dataset['nir']")
+    pixels: Any
     if isinstance(image, xr.DataArray):
         name = "the DataArray"
         pixels, stored, tags = _place_array(image, date, name)

@@ -329,7 +329,7 @@ def _require_scene(words: set[str]) -> None:
 
 
 def _choose_scaling(stated: tuple[float, float], dtype: str, text: str) -> tuple[float, float]:
-    if stated != (1, 0):
+    if stated != (1.0, 0.0):
         return float(stated[0]), float(stated[1])
     if dtype == "uint16":
         return find_scaling(text)

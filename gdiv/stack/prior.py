@@ -198,7 +198,7 @@ class Prior:
 
     @cached_property
     def basis(self) -> Any:
-        """Columns of which the velocity is a sum.
+        """Build the columns of which the velocity is a sum.
 
         The rows would smooth anything finer away, and a quarter of the unknowns is solved many
         times faster.
