@@ -176,8 +176,9 @@ def open_with(drivers: list[str] | None, link: str) -> DatasetReader:
                     f"GDAL lacks the driver for {ending} files; install it: "
                     f"conda install libgdal-{CONDA_DRIVERS[ending].lower()}"
                 )
-    with warnings.catch_warnings(action="ignore", category=NotGeoreferencedWarning):
-        return DatasetReader(gdal_name(link), drivers, sharing=False)
+    # gdiv checks positions itself. Threads open files, so `catch_warnings` would be unsafe.
+    warnings.filterwarnings("ignore", category=NotGeoreferencedWarning, module=__name__)
+    return DatasetReader(gdal_name(link), drivers, sharing=False)
 
 
 def _endings(link: str) -> set[str]:
