@@ -4,6 +4,7 @@ import shutil
 
 import numpy as np
 import pytest
+from moving_scenes import describe
 from real_sets import need_set
 
 import gdiv
@@ -48,7 +49,7 @@ def test_yahtse_landsat_scenes_are_registered_on_rock(real):
 def test_zmutt_is_paired_within_an_orbit_and_registered_without_stable_ground(tmp_path):
     shutil.copytree(need_set("swiss/zmutt"), tmp_path / "zmutt", copy_function=shutil.copyfile)
     (tmp_path / "zmutt").chmod(0o755)
-    write_items(tmp_path / "zmutt")
+    write_items(tmp_path / "zmutt", describe(tmp_path / "zmutt"))
     table, cube, masks, pairs = prepare(tmp_path, "zmutt", "zmutt")
     assert table.reason.str.contains("on .* of the glacier").any(), "some scenes are obscured"
     assert cube.attrs["spacing"] == 10 and not table.resampled.any()

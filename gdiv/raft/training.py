@@ -1,5 +1,7 @@
 """The training loop of both networks.
 
+A caller steps through it::
+
     training = Training(network, draw, TrainConfig(steps=500), "checkpoint.safetensors")
     for inputs, target in training:
         flows = training.predict(inputs)

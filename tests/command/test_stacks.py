@@ -43,8 +43,11 @@ def test_a_south_western_position_gives_the_velocity_of_its_glacier(patagonia, t
     velocity = open_checked(tmp_path / "glaciar-ñirre")
     assert pd.read_csv("glaciar-ñirre/scenes_used.csv").verdict.value_counts()["drop"] == 1
     patagonia.requested.clear()
+    assert main(["glacier", "-73.093,-50.504", "--years", "2020", "2022", "--plan"]) == 0
+    assert not patagonia.requested
     same = gdiv.velocity_of_glacier(velocity.rgi_id, (2020, 2022))
-    assert abs(same.vx - velocity.vx).max() < 0.01 and not patagonia.requested
+    assert abs(same.vx - velocity.vx).max() < 0.01
+    assert set(patagonia.requested) == {"glaciers.parquet"}, "a new question, but no new pixels"
 
 
 @pytest.mark.run

@@ -14,7 +14,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
-from gdiv.base.errors import InputError, StudyError, counted
+from gdiv.base.errors import InputError, SceneError, StudyError, counted
 from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import Source, built_in_catalog
 from gdiv.pixels.arrays import Image
@@ -289,7 +289,7 @@ class StudyInputs(StoredStudy):
         stakes, is_searched = self.stakes(), self.path("items").exists()
         grid = study_grid(self.glacier.bbox, self.glacier.crs)
         if is_searched:
-            with suppress(OSError, ValueError):  # the items may be of another place
+            with suppress(OSError, ValueError, SceneError):  # items of another place or source
                 grid = grid_of_items(self._read_items(), self.source.image, self.glacier)
         ice = shapely.box(*grid.boundingbox)  # until notebook 01 has got the outline
         if len(stakes) and (is_searched or self._own_outline()):
