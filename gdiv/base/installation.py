@@ -56,11 +56,12 @@ def use_own_projections() -> None:
 
 def has_address_cap() -> bool:
     """Check whether ``ulimit -v`` caps the addresses of this process, as some batch systems do."""
-    if sys.platform != "linux":
-        return False
-    import resource
+    if sys.platform == "linux":
+        import resource
 
-    return resource.getrlimit(resource.RLIMIT_AS)[0] != resource.RLIM_INFINITY
+        return resource.getrlimit(resource.RLIMIT_AS)[0] != resource.RLIM_INFINITY
+    else:
+        return False
 
 
 def keep_arrow_within_cap() -> None:

@@ -7,11 +7,11 @@ import numpy as np
 import pandas as pd
 import pyproj
 import xarray as xr
-from tqdm.dask import TqdmCallback
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN
+from gdiv.base.parallel import showing_progress
 from gdiv.catalog import Chain
 from gdiv.catalog.retired import read_stored_chain
 from gdiv.paper import average_pairs, prepare_images, screen_pairs
@@ -76,7 +76,7 @@ def map_with_pairs(
     images = prepare_images(scenes, ice, chain)
     matched = predict_pairs(images, pairs, chain, network, card.get("tile", TILE))
     on_ice = matched[["u", "v"]].where(scenes.glacier.variable)
-    with TqdmCallback(desc=f"RAFT on {len(pairs)} pairs", unit="task", mininterval=1):
+    with showing_progress(f"RAFT on {len(pairs)} pairs"):
         velocity = restore_order(average_pairs(on_ice).compute(), standard)
     notes = [CAUTION, *screened.name_copies(np.zeros(scenes.sizes["scene"], bool))]
     velocity.attrs["notes"] = "\n".join(notes)

@@ -5,6 +5,7 @@ import os
 import re
 from collections import Counter
 from pathlib import Path
+from typing import Any
 from urllib.parse import unquote
 
 from pystac.utils import make_absolute_href
@@ -77,7 +78,8 @@ def adapt_to_items(source: Source, path: Path) -> Source:
     image = next((name for name in found if counts[name] >= MIN_SHARE * len(items)), None)
     if image is None:
         return source
-    first = next((asset for item in items if (asset := read_asset(item, image))), {})
+    assets = (read_asset(item, image) for item in items)
+    first: dict[str, Any] = next((asset for asset in assets if asset), {})
     scale, offset = read_scaling(first)
     mask_kind = next((kind for kind in CLASSES if kind in names), None)
     colours = {role: name for role, name in source.colour.items() if counts[name] == len(items)}
