@@ -23,15 +23,15 @@ import xarray as xr
 import gdiv
 from gdiv.base.files import redacted
 from gdiv.catalog import Glacier, load_catalog
+from gdiv.checks.other_map import fetch_mosaic
+from gdiv.checks.real_data.originals import read_registry
+from gdiv.checks.real_data.sets import SETS, make_set
+from gdiv.checks.stakes import COMPARED, compare_with_surveys, read_stakes
+from gdiv.maps.field import Field
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.inventory import FoundGlacier
 from gdiv.study.by_name import load_planned
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
-from gdiv.validation.other_map import fetch_mosaic
-from gdiv.validation.real_data.originals import read_registry
-from gdiv.validation.real_data.sets import SETS, make_set
-from gdiv.validation.stakes import COMPARED, compare_with_surveys, read_stakes
-from gdiv.velocity.derived.field import Field
 
 GLACIERS = ("rhone", "mer-de-glace")
 #: Latest surveyed years that are mapped.

@@ -15,8 +15,8 @@ import gdiv
 from gdiv import command
 from gdiv.base.errors import FixableError
 from gdiv.base.files import replacing, write_json
+from gdiv.checks.real_data.real_sample import NOTE, STAKES
 from gdiv.study.runner.run import notebooks
-from gdiv.validation.real_data.real_sample import NOTE, STAKES
 
 __all__ = ["describe_scenes", "main"]
 

@@ -27,15 +27,15 @@ from servers import Archive, Traffic, print_traffic, run_servers
 from gdiv import annual_velocity, load_catalog, open_study
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record, write_json
+from gdiv.checks.real_data import gps
+from gdiv.checks.real_data.originals import DataError
+from gdiv.checks.real_data.sets import RHONE_GPS, STACKS, fetch_together, find_set
+from gdiv.checks.real_data.swiss import CREDIT
 from gdiv.study.claims import read_claims
 from gdiv.study.published import CHAIN, JOINT_MAPS
 from gdiv.study.runner.plan import plan_run
 from gdiv.study.stored.cluster import environment
 from gdiv.study.study import Study
-from gdiv.validation.real_data import gps
-from gdiv.validation.real_data.originals import DataError
-from gdiv.validation.real_data.sets import RHONE_GPS, STACKS, fetch_together, find_set
-from gdiv.validation.real_data.swiss import CREDIT
 
 ROOT = Path(__file__).resolve().parent.parent
 WORKSPACE = ROOT / "runs" / "archive"

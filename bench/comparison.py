@@ -19,8 +19,8 @@ from method_versions import ROOT
 from site_scores import CROPS, read_cells, read_sites, score_cells, score_sites
 
 from gdiv.base.files import write_json
+from gdiv.checks.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, SILVRETTA_GPS
 from gdiv.twin.tongues import Tongue
-from gdiv.validation.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, SILVRETTA_GPS
 
 __all__ = ["main", "map_glacier"]
 

@@ -30,6 +30,7 @@ from gdiv import paper
 from gdiv.base.files import read_record, write_json
 from gdiv.base.installation import versions
 from gdiv.catalog import Chain
+from gdiv.checks.stakes import score_stakes
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
@@ -38,7 +39,6 @@ from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
 from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.tongues import Tongue
 from gdiv.twin.truth import read_truth
-from gdiv.validation.stakes import score_stakes
 
 __all__ = ["CASES", "find_faults", "is_exact", "main", "measure"]
 

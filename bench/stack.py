@@ -14,9 +14,8 @@ from site_scores import read_cells, read_sites
 from stack_time import measure_time
 
 import gdiv
-from gdiv.twin.tongues import draw_tongue
-from gdiv.validation.real_data.millan import COVERED
-from gdiv.validation.real_data.sets import (
+from gdiv.checks.real_data.millan import COVERED
+from gdiv.checks.real_data.sets import (
     RHONE_GPS,
     RHONE_TEST_GPS,
     SETS,
@@ -24,7 +23,8 @@ from gdiv.validation.real_data.sets import (
     fetch_set,
     identify_set,
 )
-from gdiv.validation.stakes import score_stakes
+from gdiv.checks.stakes import score_stakes
+from gdiv.twin.tongues import draw_tongue
 
 __all__ = ["VARIANTS", "main"]
 

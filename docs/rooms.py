@@ -16,8 +16,8 @@ Arrows = dict[str, set[str]]
 
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
-    "base", "catalog", "pixels", "scenes", "twin", "velocity", "stack", "paper", "raft",
-    "validation", "figures", "accessor", "study", "command",
+    "base", "catalog", "pixels", "scenes", "twin", "maps", "stack", "paper", "raft",
+    "checks", "figures", "accessor", "study", "command",
 )  # fmt: skip
 
 

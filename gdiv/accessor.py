@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     import geopandas as gpd
     import pandas as pd
 
-    from gdiv.velocity.derived.shapes import Places
-    from gdiv.velocity.derived.thickness import Thickness
+    from gdiv.maps.shapes import Places
+    from gdiv.maps.thickness import Thickness
 
 #: Errors that equal the one ``error`` of a stored time series of pairs.
 SERIES_ERRORS = ("vx_error", "vy_error", "v_error")
@@ -38,7 +38,7 @@ class GdivAccessor:
 
     @property
     def _dataset(self) -> xr.Dataset:
-        from gdiv.velocity.periods import as_selected
+        from gdiv.maps.periods import as_selected
 
         return as_selected(self._given)
 
@@ -59,7 +59,7 @@ class GdivAccessor:
             dataset has them, and ``count.tif`` for years.
             NaN is no data. Several years become bands.
         """
-        from gdiv.velocity.export import write_geotiffs
+        from gdiv.maps.export import write_geotiffs
 
         return write_geotiffs(self._require(), Path(folder))
 
@@ -79,7 +79,7 @@ class GdivAccessor:
         Path
             The store.
         """
-        from gdiv.velocity.export import write_zarr
+        from gdiv.maps.export import write_zarr
 
         return write_zarr(self._dataset, Path(path), packed)
 
@@ -97,7 +97,7 @@ class GdivAccessor:
         Path
             The file.
         """
-        from gdiv.velocity.export import write_netcdf
+        from gdiv.maps.export import write_netcdf
 
         return write_netcdf(self._dataset, path)
 
@@ -144,7 +144,7 @@ class GdivAccessor:
         Path
             The file or folder.
         """
-        from gdiv.velocity.exchange.targets import Request, export_velocity
+        from gdiv.maps.targets import Request, export_velocity
 
         request = Request(year, grid, crs, resolution, dem, keep_flagged, overwrite)
         return export_velocity(self._require("vx", "vy"), target, Path(path), request)
@@ -192,8 +192,8 @@ class GdivAccessor:
             One map with its dates, NaN where any year has no value. It has the flags of all
             years, their mean ``count``, and the mean of their errors, an upper bound.
         """
-        from gdiv.velocity.periods import mean_over_time
-        from gdiv.velocity.products import speed
+        from gdiv.maps.periods import mean_over_time
+        from gdiv.maps.products import speed
 
         mean = mean_over_time(self._require("vx", "vy"))
         return mean.assign(v=speed(mean))
@@ -206,7 +206,7 @@ class GdivAccessor:
         xarray.Dataset
             The dataset with ``v_east``, ``v_north`` and their errors (m/yr).
         """
-        from gdiv.velocity.products import rotate_to_true_north
+        from gdiv.maps.products import rotate_to_true_north
 
         return rotate_to_true_north(self._require("vx", "vy"))
 
@@ -227,7 +227,7 @@ class GdivAccessor:
             ``flags``, the years and the trend. Larger pixels have the mean of their vectors, and
             every flag of these.
         """
-        from gdiv.velocity.products import reproject_velocity
+        from gdiv.maps.products import reproject_velocity
 
         return reproject_velocity(self._require("vx", "vy"), crs, resolution)
 
@@ -246,7 +246,7 @@ class GdivAccessor:
             NaN, with a warning, if there is no such pixel. Unlike `area_means`, they include the
             ground beside the ice.
         """
-        from gdiv.velocity.standard_errors import mean_speed
+        from gdiv.maps.standard_errors import mean_speed
 
         return mean_speed(self._require_map("v", "v_error"), length)
 
@@ -270,7 +270,7 @@ class GdivAccessor:
             fraction of these that is ``doubted``. Noise raises ``v`` where the ice hardly moves.
             ``hidden`` is the fraction that is filled from other periods; ``reason`` explains NaN.
         """
-        from gdiv.velocity.derived.areas import average_areas
+        from gdiv.maps.areas import average_areas
 
         return average_areas(self._require("vx", "vy"), areas, length)
 
@@ -289,8 +289,8 @@ class GdivAccessor:
             One line from the head to the terminus, in the CRS of the velocity. It ends earlier
             where the vectors of a snout point up the valley.
         """
-        from gdiv.velocity.derived.along_line import fullest_field
-        from gdiv.velocity.derived.main_branch import find_centreline
+        from gdiv.maps.along_line import fullest_field
+        from gdiv.maps.main_branch import find_centreline
 
         return find_centreline(fullest_field(self._require("vx", "vy")), through)
 
@@ -310,7 +310,7 @@ class GdivAccessor:
         xarray.Dataset
             Every map along ``distance`` (m), with ``x`` and ``y``; NaN outside the outline.
         """
-        from gdiv.velocity.derived.along_line import sample_profile
+        from gdiv.maps.along_line import sample_profile
 
         return sample_profile(self._require("vx", "vy"), line, step)
 
@@ -332,8 +332,8 @@ class GdivAccessor:
             ``e_1_angle``, the fraction of each window that is ``doubted``, and the attribute
             ``scale``. The prior of a stack weakens the divergence and shapes the shear margins.
         """
-        from gdiv.velocity.derived.field import Field
-        from gdiv.velocity.derived.strain import compute_strain
+        from gdiv.maps.field import Field
+        from gdiv.maps.strain import compute_strain
 
         return compute_strain(Field(self._require("vx", "vy")), scale)
 
@@ -372,7 +372,7 @@ class GdivAccessor:
             If less than 80 % of a gate has data; its flux is NaN. Smaller gaps are interpolated,
             and their flux is added to the error.
         """
-        from gdiv.velocity.derived.gates import compute_flux
+        from gdiv.maps.gates import compute_flux
 
         velocity = self._require("vx", "vy")
         return compute_flux(velocity, gates, thickness, thickness_error, depth_factor)
@@ -406,8 +406,8 @@ class GdivAccessor:
             ``ends`` gives the reason: "time", "line", "margin", "edge of the map", "no vector",
             "stalls" where the speed is within its error, or "circles".
         """
-        from gdiv.velocity.derived.field import Field
-        from gdiv.velocity.derived.trajectories import trace_paths
+        from gdiv.maps.field import Field
+        from gdiv.maps.trajectories import trace_paths
 
         return trace_paths(Field(self._require("vx", "vy")), starts, years, to, upstream)
 
@@ -453,7 +453,7 @@ class GdivAccessor:
     def _draw(self, plot: Any, max_speed: float | None, image: Any, *needed: str) -> Any:
         import matplotlib.pyplot as plt
 
-        from gdiv.velocity.periods import with_own_period
+        from gdiv.maps.periods import with_own_period
 
         dataset = with_own_period(self._require_map("vx", "vy", *needed))
         figure = plot(dataset, max_speed, image)
@@ -464,9 +464,9 @@ class GdivAccessor:
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
-        from gdiv.velocity.exchange.foreign import in_metres_per_year
-        from gdiv.velocity.export import north_up
-        from gdiv.velocity.products import speed
+        from gdiv.maps.export import north_up
+        from gdiv.maps.foreign import in_metres_per_year
+        from gdiv.maps.products import speed
 
         dataset = north_up(in_metres_per_year(self._dataset))
         if "error" in dataset:

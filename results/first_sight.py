@@ -10,10 +10,10 @@ from pictures import PUBLISHED, reduce_colours, screenshot
 from PIL import Image, ImageDraw
 
 import gdiv
+from gdiv.checks.real_data.sets import fetch_stack
 from gdiv.figures.report.animation import follow_ice
 from gdiv.figures.report.excerpt import clearest_summers
-from gdiv.validation.real_data.sets import fetch_stack
-from gdiv.velocity.derived.field import Field
+from gdiv.maps.field import Field
 
 __all__ = ["main"]
 

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from gdiv.validation.real_data import sets
+from gdiv.checks.real_data import sets
 
 __all__ = ["PUBLISHED", "RECIPES", "Recipe"]
 
@@ -43,7 +43,7 @@ RECIPES = {
         "stack-maps.png moving-ice.* report.png guide-*.png",
         "stack joint loading",
         SWISS,
-        code="gdiv/figures gdiv/velocity/derived",
+        code="gdiv/figures gdiv/maps/derived",
     ),
     "demo": Recipe(
         ["python results/demo.py"],

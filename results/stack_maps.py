@@ -10,6 +10,7 @@ from method_rows import open_glacier, stack_of
 from pictures import PUBLISHED, save_picture
 from stack_tables import GLACIERS
 
+from gdiv.checks.real_data.sets import fetch_stack
 from gdiv.figures.panels import (
     INK,
     NO_VALUE,
@@ -19,7 +20,6 @@ from gdiv.figures.panels import (
     draw_scale_bar,
     styled,
 )
-from gdiv.validation.real_data.sets import fetch_stack
 
 __all__ = ["main"]
 

@@ -5,9 +5,9 @@ import pandas as pd
 import shapely
 import xarray as xr
 
+from gdiv.maps.flags import flag_pixels
+from gdiv.maps.products import layer_attributes
 from gdiv.scenes.grid import with_crs
-from gdiv.velocity.flags import flag_pixels
-from gdiv.velocity.products import layer_attributes
 
 #: Middle of the maps, 180 km from the central meridian, where UTM has the scale 1.
 CENTRE = np.array([680_000.0, 5_100_000.0])

@@ -34,8 +34,8 @@ def test_imports_have_no_cycle(folder):
     assert rooms.circular(rooms.arrows(ROOT / folder, ".".join(folder.parts))) == []
 
 
-def test_velocity_does_not_stand_on_the_twin():
-    assert "twin" not in rooms.arrows(ROOT / "gdiv", "gdiv")["velocity"]
+def test_a_map_does_not_stand_on_the_twin():
+    assert "twin" not in rooms.arrows(ROOT / "gdiv", "gdiv")["maps"]
 
 
 def test_folders_of_tests_mirror_those_of_the_package():

@@ -10,12 +10,12 @@ from stac_server import StacServer
 
 import gdiv
 from gdiv import paper
+from gdiv.maps.flags import is_trusted
 from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
 from gdiv.twin.truth import read_truth
-from gdiv.velocity.flags import is_trusted
 
 pytestmark = [pytest.mark.slow, pytest.mark.core]
 DEMO = gdiv.load_catalog().profiles["demo"]

@@ -15,11 +15,11 @@ import yaml
 from gdiv.base.errors import StudyError
 from gdiv.catalog import CatalogError
 from gdiv.catalog.loading import CATALOG_FILE, _validate
+from gdiv.checks.stakes import read_stakes
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import list_scenes
 from gdiv.scenes.outlines import read_outline
 from gdiv.study.runner.run import check_parameters, notebooks
-from gdiv.validation.stakes import read_stakes
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

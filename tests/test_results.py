@@ -13,8 +13,8 @@ from recipes import RECIPES, Recipe
 from refresh import describe_state, find_changes, make
 
 from gdiv.catalog import built_in_catalog
+from gdiv.checks.real_data import sets
 from gdiv.scenes import choose
-from gdiv.validation.real_data import sets
 
 PUBLISHED = ROOT / "results" / "published"
 SCRIPT = """

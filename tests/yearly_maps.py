@@ -4,9 +4,9 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.maps.flags import FLAGS
+from gdiv.maps.products import CF_ATTRIBUTES, layer_attributes
 from gdiv.scenes.grid import with_crs
-from gdiv.velocity.flags import FLAGS
-from gdiv.velocity.products import CF_ATTRIBUTES, layer_attributes
 
 #: Mean dates of the summers, and the speed towards the east between them, m/yr.
 SUMMERS = pd.to_datetime(["2020-08-15", "2021-08-15", "2022-08-15", "2023-08-15"])

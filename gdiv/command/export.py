@@ -7,7 +7,7 @@ import xarray as xr
 
 from gdiv.base.errors import StudyError
 from gdiv.base.files import not_writable, short_message
-from gdiv.velocity.exchange import TARGETS
+from gdiv.maps.targets import TARGETS
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")
@@ -68,7 +68,7 @@ def _open_store(store: Path) -> xr.Dataset:
 
 def _advise(arguments: argparse.Namespace, path: Path) -> list[str]:
     """State what the export contains, and how its program reads it."""
-    from gdiv.velocity.exchange.ice_models import IGM_ERROR
+    from gdiv.maps.ice_models import IGM_ERROR
 
     if arguments.target == "netcdf":
         return ["CF-1.8, in m/yr; use the vectors with flags == 0"]

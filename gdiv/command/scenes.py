@@ -46,7 +46,7 @@ def render_sample(arguments: argparse.Namespace) -> None:
 
 
 def _download_sample(glacier: str, parent: Path) -> None:
-    from gdiv.validation.real_data.real_sample import NOTE, STAKES, write_real_sample
+    from gdiv.checks.real_data.real_sample import NOTE, STAKES, write_real_sample
 
     folder = write_real_sample(glacier.lower(), parent)
     scenes = len(list(folder.glob("*.tif")))
@@ -71,8 +71,8 @@ def _compute_pair(arguments: argparse.Namespace, notes: list[str]) -> None:
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.command.step_reports import show_progress
+    from gdiv.maps.pair_summary import format_summary, summarise_pair
     from gdiv.stack.preparation import MIN_SIDE
-    from gdiv.velocity.pair_summary import format_summary, summarise_pair
 
     images = gdiv.open_pair(
         arguments.reference,

@@ -11,9 +11,11 @@ import xarray as xr
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.catalog.loading import services_of
+from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.step_reports import show_progress
+from gdiv.maps.field import Field
 from gdiv.scenes.folder import OTHER_BAND, Folder
 from gdiv.scenes.folder_items import format_fates
 from gdiv.scenes.folder_stack import open_folder
@@ -32,8 +34,6 @@ from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.cluster import connect, use_cluster
 from gdiv.study.stored.outputs import Context, holding, list_written
 from gdiv.study.stored.replaced import Replaced
-from gdiv.validation.other_map import OtherMap, fetch_mosaic, read_other_map
-from gdiv.velocity.derived.field import Field
 
 #: File with the verdict on each scene of an archive, and its columns.
 SCENES = "scenes_used.csv"

@@ -10,12 +10,12 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import counted
+from gdiv.checks.stake_files import read_stake_table
+from gdiv.checks.stakes import COMPARED, STAKES, compare_with_surveys, score_stakes
+from gdiv.checks.surveys import StakeError, has_vectors
+from gdiv.maps.headline import format_value
 from gdiv.scenes.companions import find_companion
 from gdiv.stack.product import annual_velocity
-from gdiv.validation.stake_files import read_stake_table
-from gdiv.validation.stakes import COMPARED, STAKES, compare_with_surveys, score_stakes
-from gdiv.validation.surveys import StakeError, has_vectors
-from gdiv.velocity.derived.headline import format_value
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
 TABLE = "stakes_compared.csv"

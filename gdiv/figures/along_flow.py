@@ -36,10 +36,10 @@ from gdiv.figures.panels import (
     white_text,
 )
 from gdiv.figures.velocity import draw_flags
+from gdiv.maps.export import north_up
+from gdiv.maps.field import find_ice
+from gdiv.maps.flags import is_doubted
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.velocity.derived.field import find_ice
-from gdiv.velocity.export import north_up
-from gdiv.velocity.flags import is_doubted
 
 DISTANCE = "distance along the glacier (km)"
 #: Most distances that are labelled on a map.

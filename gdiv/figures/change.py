@@ -26,12 +26,12 @@ from gdiv.figures.panels import (
     styled,
     thin_image,
 )
+from gdiv.maps.areas import average_years, states_change
+from gdiv.maps.export import north_up
+from gdiv.maps.field import ProductError, find_ice
+from gdiv.maps.flags import HALF, is_doubted, is_trusted
+from gdiv.maps.periods import PART_OF_YEAR, is_stack
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.velocity.derived.areas import average_years, states_change
-from gdiv.velocity.derived.field import ProductError, find_ice
-from gdiv.velocity.export import north_up
-from gdiv.velocity.flags import HALF, is_doubted, is_trusted
-from gdiv.velocity.periods import PART_OF_YEAR, is_stack
 
 #: Size of a graph, longer side of a map, and room for its labels; inches. They are small, so that
 #: the text can be read on a phone.

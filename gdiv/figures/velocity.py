@@ -38,8 +38,8 @@ from gdiv.figures.panels import (
     styled,
     thin_image,
 )
+from gdiv.maps.flags import describe_doubts, has_flag, share_flagged
 from gdiv.pixels.arrays import Image
-from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
 
 SPEED_PERCENTILE = 98  # percentile of the speeds used as colour limit by default
 SIGMA_PERCENTILE = 99  # percentile of the errors; the colour limit is slightly higher

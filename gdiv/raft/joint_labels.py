@@ -13,6 +13,8 @@ import xarray as xr
 
 from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
+from gdiv.maps.export import require_replaceable
+from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import PATCH, distance_from, local_mean
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames, find_stationary, list_pairs, plan_frames
@@ -24,8 +26,6 @@ from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import SolvedStack, with_crs_of
 from gdiv.stack.scenes import Integers, Scenes
 from gdiv.stack.settings import Settings
-from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.flags import HALF
 
 #: Width of the margin of the ice that frames leave out, since its edge stays in place; pixels.
 EDGE = 2

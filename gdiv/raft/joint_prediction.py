@@ -17,6 +17,9 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import stream_tasks, without_nested_threads
+from gdiv.maps.flags import DOUBT_BITS, FLAGS, has_flag
+from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.standard_errors import speed_error
 from gdiv.pixels.arrays import Flow, Image
 from gdiv.pixels.cells import PATCH, local_mean, spread
 from gdiv.pixels.windows import Window, overlap, whole_of, within
@@ -32,9 +35,6 @@ from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import fade_frame
 from gdiv.stack.notes import warn_of_notes
 from gdiv.stack.one_block import Block
-from gdiv.velocity.flags import DOUBT_BITS, FLAGS, has_flag
-from gdiv.velocity.products import REPEATS_LABEL
-from gdiv.velocity.standard_errors import speed_error
 
 #: Name of the method in results.
 JOINT_RAFT = "joint-raft"

@@ -14,6 +14,10 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.parallel import load_in_task, side_by_side
+from gdiv.maps.filters import SMOOTHING, find_slope, is_uphill
+from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
+from gdiv.maps.products import layer_attributes
+from gdiv.maps.standard_errors import speed_error
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.sampling import pixel_grid
 from gdiv.pixels.windows import Window, overlap, whole_of, within
@@ -25,10 +29,6 @@ from gdiv.stack.lakes import NEVER
 from gdiv.stack.notes import Departure
 from gdiv.stack.one_block import Block
 from gdiv.stack.seasons import Span
-from gdiv.velocity.filters import SMOOTHING, find_slope, is_uphill
-from gdiv.velocity.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
-from gdiv.velocity.products import layer_attributes
-from gdiv.velocity.standard_errors import speed_error
 
 YX = ("y", "x")
 #: Sigmas at which SciPy ends the Gaussian that smooths the elevation.

@@ -6,12 +6,12 @@ from typing import Any, NamedTuple
 import cv2
 import numpy as np
 
+from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, ICE, Numbers, spread
 from gdiv.pixels.windows import Window, overlap, shape_of, within
 from gdiv.stack.layout import HALO, Place
 from gdiv.stack.one_block import Block
-from gdiv.velocity.flags import HALF
 
 #: Function that gives one value for each cell of a block.
 Values = Callable[[Block], Any]

@@ -7,6 +7,9 @@ from typing import NamedTuple
 import numpy as np
 import xarray as xr
 
+from gdiv.maps.flags import HALF, has_flag, is_trusted, share_flagged
+from gdiv.maps.same_ice import LARGE_GAP, hidden_shares
+from gdiv.maps.speeds import format_speed
 from gdiv.pixels.enlargement import describe_enlargement
 from gdiv.scenes.passes import INFERRED
 from gdiv.stack.one_block import Findings
@@ -14,9 +17,6 @@ from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.variances import ERRORS
 from gdiv.stack.verdict import NO_DATA_REMEDY, name_lack_of_data, shows_motion
-from gdiv.velocity.derived.same_ice import LARGE_GAP, hidden_shares
-from gdiv.velocity.flags import HALF, has_flag, is_trusted, share_flagged
-from gdiv.velocity.speeds import format_speed
 
 #: Notes on what the scenes lack.
 FEW_SUMMERS = "few summers: three or more tell moving from stationary texture much better"

@@ -16,6 +16,19 @@ from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
+from gdiv.maps.export import require_replaceable
+from gdiv.maps.periods import (
+    PART_OF_YEAR,
+    PERIODS,
+    complete_years,
+    is_stack,
+    name_part_in,
+    own_periods,
+    with_own_period,
+)
+from gdiv.maps.products import CF_ATTRIBUTES, REPEATS_LABEL
+from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
+from gdiv.maps.tiled import StoredMap, Tile, list_tiles, write_tiles
 from gdiv.pixels.contrast import describe_weights
 from gdiv.pixels.windows import Window, meet, whole_of
 from gdiv.scenes.grid import with_crs
@@ -43,19 +56,6 @@ from gdiv.stack.seasons import name_part_of_year, name_seasons, to_years
 from gdiv.stack.settings import Settings
 from gdiv.stack.statement import with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
-from gdiv.velocity.export import require_replaceable
-from gdiv.velocity.periods import (
-    PART_OF_YEAR,
-    PERIODS,
-    complete_years,
-    is_stack,
-    name_part_in,
-    own_periods,
-    with_own_period,
-)
-from gdiv.velocity.products import CF_ATTRIBUTES, REPEATS_LABEL
-from gdiv.velocity.standard_errors import CORRELATION_LENGTH, stated_length
-from gdiv.velocity.tiled import StoredMap, Tile, list_tiles, write_tiles
 
 #: Part of the information from which a lag class is named.
 NAMED = 0.03

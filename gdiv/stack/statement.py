@@ -5,10 +5,10 @@ from typing import Any, NamedTuple
 import numpy as np
 import xarray as xr
 
+from gdiv.maps.flags import is_trusted
+from gdiv.maps.headline import format_value
+from gdiv.maps.same_ice import UNSEEN_CHANGE, hidden_shares
 from gdiv.pixels.arrays import Series
-from gdiv.velocity.derived.headline import format_value
-from gdiv.velocity.derived.same_ice import UNSEEN_CHANGE, hidden_shares
-from gdiv.velocity.flags import is_trusted
 
 #: Standard errors from which a change is stated.
 SIGNIFICANT = 2.0

@@ -15,6 +15,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy import ndimage
 
+from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, WINDOW
 from gdiv.pixels.correlation import Correlator, find_peaks
@@ -26,7 +27,6 @@ from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.solver import Solution
 from gdiv.stack.support import SUPPORT, WINDOW_AREA, correlate_in_place
-from gdiv.velocity.flags import HALF
 
 
 @dataclass(frozen=True)

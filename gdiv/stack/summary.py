@@ -7,12 +7,12 @@ import xarray as xr
 
 from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
+from gdiv.maps.areas import states_change
+from gdiv.maps.flags import describe_doubts, has_flag, share_flagged
+from gdiv.maps.headline import Headline, format_value
+from gdiv.maps.periods import PART_OF_YEAR, as_selected, complete_years
+from gdiv.maps.speeds import UNITS, format_ground, summarise_speeds
 from gdiv.stack.cross_validation import FOLDS
-from gdiv.velocity.derived.areas import states_change
-from gdiv.velocity.derived.headline import Headline, format_value
-from gdiv.velocity.flags import describe_doubts, has_flag, share_flagged
-from gdiv.velocity.periods import PART_OF_YEAR, as_selected, complete_years
-from gdiv.velocity.speeds import UNITS, format_ground, summarise_speeds
 
 #: Attributes that a summary repeats, unless they are missing or empty.
 SCENES = ("date_start", "date_end", PART_OF_YEAR, "matcher", "bands", "pairs")

@@ -8,6 +8,11 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import InputError
+from gdiv.maps import tiled
+from gdiv.maps.export import STORE
+from gdiv.maps.flags import flag_pixels, has_flag
+from gdiv.maps.pair_summary import format_dates
+from gdiv.maps.periods import PART_OF_YEAR, PERIODS, STATEMENTS, name_part_in
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
@@ -22,11 +27,6 @@ from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import solve_cube, with_crs_of
 from gdiv.stack.registration import PLACEMENT
 from gdiv.stack.settings import KnownShift, Settings
-from gdiv.velocity import tiled
-from gdiv.velocity.export import STORE
-from gdiv.velocity.flags import flag_pixels, has_flag
-from gdiv.velocity.pair_summary import format_dates
-from gdiv.velocity.periods import PART_OF_YEAR, PERIODS, STATEMENTS, name_part_in
 
 #: Variables of a pair; the years and the rates of change of a stack need more scenes.
 LAYERS = ["v", "vx", "vy", "v_error", "vx_error", "vy_error", "flags", "resolution"]

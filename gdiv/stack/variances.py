@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import numpy as np
 from scipy import ndimage
 
+from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, PATCH, WINDOW
 from gdiv.stack.fitting import LAGS
@@ -14,7 +15,6 @@ from gdiv.stack.prior import WEIGHTS
 from gdiv.stack.registration import trend_of
 from gdiv.stack.solver import Solution, System
 from gdiv.stack.support import CHECK_WINDOW, Support
-from gdiv.velocity.flags import HALF
 
 #: Factor of each part of the error, near the maximum likelihood on 35 synthetic stacks. "weak" and
 #: "gap" are larger, since they cover errors that are rare but severe.

@@ -3,8 +3,8 @@
 import numpy as np
 import xarray as xr
 
-from gdiv.velocity.derived.headline import STILL_KEY
-from gdiv.velocity.flags import FLAGS, HALF, has_flag, is_trusted
+from gdiv.maps.flags import FLAGS, HALF, has_flag, is_trusted
+from gdiv.maps.headline import STILL_KEY
 
 #: Part of the ice without a flag below which a map shows no usable motion. Chance confirms less.
 USABLE = 0.1

@@ -3,6 +3,9 @@
 import numpy as np
 import xarray as xr
 
+from gdiv.checks.mosaics import compare_with_truth, score_intervals, true_mosaic
+from gdiv.maps.filters import stable_ground_velocity
+from gdiv.maps.tiled import TILE, fits_memory
 from gdiv.pixels.arrays import Mask
 from gdiv.raft.joint_labels import Labels, label_frames
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
@@ -14,9 +17,6 @@ from gdiv.study.stored.results import await_result
 from gdiv.study.study import Study
 from gdiv.study.useful_scenes import open_useful
 from gdiv.twin.truth import read_truth
-from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
-from gdiv.velocity.filters import stable_ground_velocity
-from gdiv.velocity.tiled import TILE, fits_memory
 
 
 def solve_labels(study: Study) -> Labels:

@@ -2,11 +2,11 @@
 
 import numpy as np
 
+from gdiv.maps.field import Field
+from gdiv.maps.flags import HALF
+from gdiv.maps.headline import MOSTLY_DOUBTED, Headline, find_headline
 from gdiv.study.claims import Claims
 from gdiv.study.published import JOINT
-from gdiv.velocity.derived.field import Field
-from gdiv.velocity.derived.headline import MOSTLY_DOUBTED, Headline, find_headline
-from gdiv.velocity.flags import HALF
 
 STACK, NETWORK = "stack", JOINT[1]
 #: Advice and its reason, by the map that is chosen; only earlier releases have chosen the network.

@@ -11,6 +11,7 @@ import xarray as xr
 from gdiv.base.errors import counted
 from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
+from gdiv.maps.periods import is_stack
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.choose import MAX_SCENES
 from gdiv.scenes.clouds import with_masks
@@ -26,7 +27,6 @@ from gdiv.study.job import Solved, with_images, write_stack
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.periods import is_stack
 
 #: Attributes of a cube that its velocity keeps.
 PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")

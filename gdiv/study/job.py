@@ -19,6 +19,10 @@ import gdiv
 from gdiv.base.files import remove
 from gdiv.base.parallel import load_in_task
 from gdiv.figures.report.excerpt import clearest_summers
+from gdiv.maps import tiled
+from gdiv.maps.export import STORE
+from gdiv.maps.speeds import summarise_headline
+from gdiv.maps.tiled import list_tiles
 from gdiv.pixels.arrays import Mask
 from gdiv.pixels.windows import whole_of
 from gdiv.stack.assembly import ANNUAL
@@ -27,10 +31,6 @@ from gdiv.stack.covers import share_bare
 from gdiv.stack.summary import SUMMARISED, summarise_stack
 from gdiv.study.stored.outputs import Context, Writer, save_velocity
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity import tiled
-from gdiv.velocity.export import STORE
-from gdiv.velocity.speeds import summarise_headline
-from gdiv.velocity.tiled import list_tiles
 
 #: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
 INSPECTED = 50_000

@@ -9,6 +9,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.catalog import Glacier, Profile, Source
+from gdiv.maps.export import write_shapes
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.clearest import judge_scenes
 from gdiv.scenes.elevation import TERRAIN_FILE
@@ -30,7 +31,6 @@ from gdiv.study.local_copy import copy_scenes, write_layer
 from gdiv.study.opening import for_named_glacier
 from gdiv.study.stored.failed_reads import UNREAD, select_unread
 from gdiv.study.stored.run_record import ITEMS
-from gdiv.velocity.export import write_shapes
 
 #: Scenes of a season. More add little to its frames, but take as long to download.
 SCENES = 12

@@ -13,9 +13,9 @@ from typing import Any
 import pandas as pd
 
 from gdiv.base.installation import shipped_path
+from gdiv.checks.real_data.gps import GROUPS
 from gdiv.study.claims import find_claim
 from gdiv.study.stored.workspace import log_access
-from gdiv.validation.real_data.gps import GROUPS
 
 #: Place of a claim in a text: its key and the format of its value.
 PLACEHOLDER = re.compile(r"\{([\w.-]+):([^}]+)\}")

@@ -10,9 +10,9 @@ import requests
 
 from gdiv.base import files
 from gdiv.base.files import file_sizes, read_text, replacing, short_message, write_json
+from gdiv.checks.stakes import read_stakes
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.outlines import read_outline
-from gdiv.validation.stakes import read_stakes
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "latin-1"])

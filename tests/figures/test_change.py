@@ -7,7 +7,7 @@ from known_flow import make_channel, with_years
 from matplotlib.collections import QuadMesh
 
 from gdiv import figures
-from gdiv.velocity.derived.areas import average_years
+from gdiv.maps.areas import average_years
 
 
 @pytest.fixture

@@ -16,6 +16,8 @@ from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from gdiv.base.errors import InputError
+from gdiv.checks.stakes import score_stakes
+from gdiv.maps.flags import is_trusted
 from gdiv.raft import joint_labels, joint_prediction
 from gdiv.raft.joint_controls import control_network
 from gdiv.raft.joint_network import JointRaft
@@ -23,8 +25,6 @@ from gdiv.raft.joint_training import choose_sample
 from gdiv.raft.paper_network import new_network
 from gdiv.stack import layout
 from gdiv.twin.tongues import Tongue
-from gdiv.validation.stakes import score_stakes
-from gdiv.velocity.flags import is_trusted
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 

@@ -6,9 +6,9 @@ import pytest
 from two_layers import DATES, MIDDLE, make_cube, render_flow
 
 import gdiv
+from gdiv.maps.flags import is_trusted
 from gdiv.pixels.cells import Cells
 from gdiv.stack.drift import find_rest, little_ground_at_rest
-from gdiv.velocity.flags import is_trusted
 
 CELLS = Cells(np.zeros((80, 400), bool), np.ones((80, 400), bool))
 GROUND = np.ones(CELLS.count, bool)

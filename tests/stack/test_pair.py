@@ -16,10 +16,10 @@ from scipy import ndimage
 import gdiv
 from gdiv.command import main
 from gdiv.figures import plot_speed_map
+from gdiv.maps import tiled
+from gdiv.maps.flags import has_flag
 from gdiv.pixels.textures import fractal_texture
 from gdiv.stack import layout
-from gdiv.velocity import tiled
-from gdiv.velocity.flags import has_flag
 
 GRID = GeoBox((256, 256), Affine(10, 0, 500000, 0, -10, 5090000), "EPSG:32632")
 DATES = ("2020-08-01", "2021-08-01")

@@ -6,10 +6,10 @@ import rasterio
 from two_layers import make_cube
 
 import gdiv
+from gdiv.maps.periods import as_selected, state_part_of_year
 from gdiv.stack.seasons import find_spans, name_part_of_year, name_seasons
 from gdiv.stack.summary import format_stack
 from gdiv.study.job import Solved
-from gdiv.velocity.periods import as_selected, state_part_of_year
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

@@ -8,11 +8,11 @@ from twin_stack import make_firn_stack
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
+from gdiv.maps.flags import has_flag
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.textures import fractal_texture
 from gdiv.stack import layout
 from gdiv.stack.product import InputError
-from gdiv.velocity.flags import has_flag
 
 
 def solve(cube, max_speed=80, **options):

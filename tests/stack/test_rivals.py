@@ -7,9 +7,9 @@ import xarray as xr
 from scipy import ndimage
 
 import gdiv
+from gdiv.maps.flags import is_trusted
 from gdiv.stack.drift import drift_of_seasons
 from gdiv.stack.rivals import noise_of, rival_errors
-from gdiv.velocity.flags import is_trusted
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

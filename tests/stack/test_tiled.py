@@ -14,12 +14,12 @@ from two_layers import make_cube
 import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.command import main
+from gdiv.maps import tiled
 from gdiv.pixels.cells import CELL, GROUND, ICE, spread
 from gdiv.scenes import elevation, grid
 from gdiv.stack import layout
 from gdiv.stack.blending import Blend
 from gdiv.stack.checkpoints import list_blocks, read_block
-from gdiv.velocity import tiled
 
 
 @pytest.fixture(scope="module")

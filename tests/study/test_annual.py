@@ -16,6 +16,7 @@ from rasters import write_geotiff
 import gdiv
 from gdiv import paper
 from gdiv.base.errors import StudyError
+from gdiv.checks.stakes import score_stakes
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.joint_network import set_by_hand
 from gdiv.scenes.best_pairs import choose_best_sets
@@ -27,7 +28,6 @@ from gdiv.study.own_glacier import describe_glacier
 from gdiv.study.stored.run_record import read_run, write_run
 from gdiv.study.story.paper_years import SOLVER, list_years, name_result, open_years
 from gdiv.study.useful_scenes import load_useful, open_paired, select_useful
-from gdiv.validation.stakes import score_stakes
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

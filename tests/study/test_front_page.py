@@ -11,14 +11,14 @@ from browsing import needs_chromium, watch_page
 
 from gdiv import load_catalog, open_study
 from gdiv.command import main, studies
+from gdiv.maps.field import Field
+from gdiv.maps.flags import FLAGS
+from gdiv.maps.headline import find_headline
 from gdiv.study import story
 from gdiv.study.answer import list_claims, state_answer
 from gdiv.study.claims import change_claims, read_claims
 from gdiv.study.runner.run import notebooks
 from gdiv.study.story.paper_years import list_years
-from gdiv.velocity.derived.field import Field
-from gdiv.velocity.derived.headline import find_headline
-from gdiv.velocity.flags import FLAGS
 
 
 def field_with_speed(trusted):

@@ -6,9 +6,9 @@ import xarray as xr
 from scipy import ndimage
 from twin_scenes import choose_clear_pair, read_asset, true_displacement
 
+from gdiv.checks.mosaics import true_mosaic
 from gdiv.pixels.contrast import local_contrast
 from gdiv.twin.truth import read_truth, true_velocity, with_true_motion
-from gdiv.validation.mosaics import true_mosaic
 
 
 def test_true_displacement_aligns_the_scenes_of_a_pair(twin_folder, items, truth, twin):

@@ -9,8 +9,8 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.map_data import EMPTY
 from gdiv.figures.report.markup import Html, join, tag, to_base64
+from gdiv.maps.field import Field, Points
 from gdiv.pixels.arrays import Image
-from gdiv.velocity.derived.field import Field, Points
 
 #: Distance between the rings, and their radius, pixels.
 RING_STEP, RING_RADIUS = 16, 3.5

@@ -15,9 +15,9 @@ from gdiv.figures.report.map_data import collect_map
 from gdiv.figures.report.markup import Html, join, tabulate, tag
 from gdiv.figures.report.page import write_page
 from gdiv.figures.report.sections import SYNTHETIC
-from gdiv.velocity.derived.field import Field
-from gdiv.velocity.derived.headline import format_area, format_value
-from gdiv.velocity.flags import HALF
+from gdiv.maps.field import Field
+from gdiv.maps.flags import HALF
+from gdiv.maps.headline import format_area, format_value
 
 #: Most cells of the map. A browser visits all of them for each change of the layer.
 MAX_CELLS = 3_000_000

@@ -11,8 +11,8 @@ from gdiv.figures.report import CENTRELINE, PICTURES, PROFILE, REPORT
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
 from gdiv.figures.report.page import write_report
-from gdiv.velocity.derived.along_line import tabulate_profile
-from gdiv.velocity.export import write_shapes
+from gdiv.maps.along_line import tabulate_profile
+from gdiv.maps.export import write_shapes
 
 #: Decimals in the table of the profile: millimetres, and millimetres per year.
 DECIMALS = 3

@@ -15,12 +15,12 @@ from gdiv.figures.along_flow import plot_course, plot_profile_in_time, plot_spee
 from gdiv.figures.change import has_trend, plot_speed_in_time, plot_trend
 from gdiv.figures.panels import styled
 from gdiv.figures.report.context import Context
+from gdiv.maps.along_line import sample_profile
+from gdiv.maps.field import Field, ProductError
+from gdiv.maps.main_branch import find_centreline
+from gdiv.maps.periods import is_stack, with_own_period
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.stac_items import NOTICE
-from gdiv.velocity.derived.along_line import sample_profile
-from gdiv.velocity.derived.field import Field, ProductError
-from gdiv.velocity.derived.main_branch import find_centreline
-from gdiv.velocity.periods import is_stack, with_own_period
 
 #: Resolution of the pictures, which makes them about 1000 pixels wide.
 DPI = 180

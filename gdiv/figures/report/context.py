@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import pandas as pd
 import xarray as xr
 
+from gdiv.checks.other_map import OtherMap
 from gdiv.pixels.arrays import Image
-from gdiv.validation.other_map import OtherMap
 
 
 @dataclass(frozen=True)

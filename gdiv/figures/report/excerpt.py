@@ -6,13 +6,13 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task
+from gdiv.maps.export import north_up
+from gdiv.maps.flags import is_trusted
 from gdiv.raft.joint_costs import REMOVED, stationary_part
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import sample_places, share_bare
 from gdiv.stack.preparation import MIN_SIDE, register_scenes
 from gdiv.stack.product import describe_problem
-from gdiv.velocity.export import north_up
-from gdiv.velocity.flags import is_trusted
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.
 SHOWN = 144

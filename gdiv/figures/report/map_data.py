@@ -13,12 +13,12 @@ from matplotlib import colormaps
 from gdiv.figures.change import largest_value
 from gdiv.figures.panels import QUANTITY, SIGNED, SPEED, scene_norm, speed_norm
 from gdiv.figures.report.markup import to_base64
+from gdiv.maps.export import MAX_PACKED
+from gdiv.maps.field import Field
+from gdiv.maps.flags import DOUBTS, FLAGS
+from gdiv.maps.periods import format_period, is_stack
+from gdiv.maps.products import CHANGE_LAYERS, FILL
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.velocity.derived.field import Field
-from gdiv.velocity.export import MAX_PACKED
-from gdiv.velocity.flags import DOUBTS, FLAGS
-from gdiv.velocity.periods import format_period, is_stack
-from gdiv.velocity.products import CHANGE_LAYERS, FILL
 
 #: Most numbers in all layers. They take 3.7 MB, which keeps the whole report below 10 MB.
 MAX_NUMBERS = 1_400_000

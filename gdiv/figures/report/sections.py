@@ -5,6 +5,7 @@ import pandas as pd
 
 from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
+from gdiv.checks.stakes import COMPARED, score_stakes
 from gdiv.figures.change import shows_change, shows_trend
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.markup import (
@@ -16,12 +17,11 @@ from gdiv.figures.report.markup import (
     tabulate,
     tag,
 )
-from gdiv.validation.stakes import COMPARED, score_stakes
-from gdiv.velocity.derived.areas import average_years, states_change
-from gdiv.velocity.derived.headline import MOSTLY_DOUBTED, find_headline, format_value
-from gdiv.velocity.flags import HALF, describe_doubts, share_flagged
-from gdiv.velocity.periods import PART_OF_YEAR, PERIODS, format_period, is_stack
-from gdiv.velocity.standard_errors import median_resolution
+from gdiv.maps.areas import average_years, states_change
+from gdiv.maps.flags import HALF, describe_doubts, share_flagged
+from gdiv.maps.headline import MOSTLY_DOUBTED, find_headline, format_value
+from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period, is_stack
+from gdiv.maps.standard_errors import median_resolution
 
 SYNTHETIC = "The images are synthetic. These numbers describe no real glacier."
 STEADY = (

@@ -17,6 +17,8 @@ from tqdm import tqdm
 from gdiv.base.errors import InputError, SceneError, StudyError, counted
 from gdiv.base.files import read_text, redacted, swap
 from gdiv.catalog import Source, built_in_catalog
+from gdiv.checks.sites import Selection, select_stakes
+from gdiv.checks.stakes import read_stakes
 from gdiv.pixels.arrays import Image
 from gdiv.scenes import outlines
 from gdiv.scenes.by_place import grid_of_items
@@ -29,8 +31,6 @@ from gdiv.study.bases.storage import StoredStudy
 from gdiv.study.stored.results import result_path
 from gdiv.study.stored.uses import PIXELS
 from gdiv.study.stored.workspace import relative
-from gdiv.validation.sites import Selection, select_stakes
-from gdiv.validation.stakes import read_stakes
 
 #: Start of the target of a Markdown link or of a link definition, unless it is a web or mail
 #: address. Other schemes, such as ``javascript:``, can be spelt in too many ways to list them.

@@ -7,11 +7,11 @@ from pathlib import Path
 import pandas as pd
 import xarray as xr
 
+from gdiv.checks.stakes import compare_with_surveys
+from gdiv.maps.export import STORE, write_zarr
 from gdiv.study.bases.figures import StudyFigures
 from gdiv.study.stored.outputs import CHECKSUMS, REPORT, Context
 from gdiv.study.stored.replaced import Replaced
-from gdiv.validation.stakes import compare_with_surveys
-from gdiv.velocity.export import STORE, write_zarr
 
 
 class StudyProducts(StudyFigures):
@@ -48,10 +48,10 @@ class StudyProducts(StudyFigures):
         product : xarray.Dataset
             From `gdiv.study.annual.stack_product`.
         """
+        from gdiv.maps.tiled import StoredMap
         from gdiv.stack.checkpoints import CHECKPOINTS
         from gdiv.stack.product import annual_velocity
         from gdiv.study.job import JOINED, Solved, remove_checkpoints, write_stack  # loads Numba
-        from gdiv.velocity.tiled import StoredMap
 
         surveys = compare_with_surveys(
             annual_velocity(product), self.stakes(), crs=self.glacier.crs

@@ -9,12 +9,12 @@ import xarray as xr
 
 from gdiv.base.files import hash_file, read_record, remove
 from gdiv.figures.report.atlas import MAX_CELLS, write_atlas_page
+from gdiv.maps.export import STORE
 from gdiv.study.region.mosaic import Lattice, lattice_of, open_mean, write_mosaic
 from gdiv.study.region.plan import ATLAS, OUTLINE, PAGE, PRODUCTS, list_sheets
 from gdiv.study.runner.freshness import recipe_hash
 from gdiv.study.stored.outputs import CHECKSUMS, REPORT, check_outputs, is_unfinished, save_product
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.export import STORE
 
 #: Folder of a region that holds a mosaic until its files are written.
 SCRATCH = ".mosaic"

@@ -10,6 +10,10 @@ import xarray as xr
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import locked, read_record, remove_parts, write_json
+from gdiv.maps.export import write_shapes
+from gdiv.maps.field import Field
+from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
+from gdiv.maps.headline import find_headline
 from gdiv.stack import STACK
 from gdiv.study.annual import stack_product
 from gdiv.study.job import Solved, write_stack
@@ -21,10 +25,6 @@ from gdiv.study.stored.outputs import Context
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.run_record import choose_storage
 from gdiv.study.study import Study
-from gdiv.velocity.derived.field import Field
-from gdiv.velocity.derived.headline import find_headline
-from gdiv.velocity.export import write_shapes
-from gdiv.velocity.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
 
 #: Notebooks whose methods the steps use.
 NOTEBOOKS = ("01", "02", "07", "11")

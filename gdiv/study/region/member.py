@@ -3,12 +3,12 @@
 import numpy as np
 import xarray as xr
 
+from gdiv.maps.field import find_ice
+from gdiv.maps.flags import is_trusted
+from gdiv.maps.tiled import blank_of, list_maps
 from gdiv.pixels.arrays import Mask
 from gdiv.stack.statement import Errors, relative_to_speed, with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, withhold_motion
-from gdiv.velocity.derived.field import find_ice
-from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.tiled import blank_of, list_maps
 
 #: Attributes that `with_change` sets only where it has a value.
 RATES = ("relative_trend", "relative_trend_error", "summer_ratio", "summer_ratio_error")

@@ -7,15 +7,11 @@ from typing import Any, NamedTuple
 import numpy as np
 import xarray as xr
 
-from gdiv.pixels.arrays import Series
-from gdiv.pixels.windows import Window, meet, overlap, within
-from gdiv.scenes.grid import with_crs
-from gdiv.scenes.stac_items import MARKS
-from gdiv.velocity.derived.field import find_ice
-from gdiv.velocity.flags import FLAGS
-from gdiv.velocity.periods import PART_OF_YEAR
-from gdiv.velocity.products import CF_ATTRIBUTES
-from gdiv.velocity.tiled import (
+from gdiv.maps.field import find_ice
+from gdiv.maps.flags import FLAGS
+from gdiv.maps.periods import PART_OF_YEAR
+from gdiv.maps.products import CF_ATTRIBUTES
+from gdiv.maps.tiled import (
     StoredMap,
     Tile,
     blank_like,
@@ -23,6 +19,10 @@ from gdiv.velocity.tiled import (
     list_tiles,
     write_tiles,
 )
+from gdiv.pixels.arrays import Series
+from gdiv.pixels.windows import Window, meet, overlap, within
+from gdiv.scenes.grid import with_crs
+from gdiv.scenes.stac_items import MARKS
 
 #: Decimals of a pixel to which the grids of one mosaic agree.
 DECIMALS = 2

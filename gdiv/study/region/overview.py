@@ -17,9 +17,9 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 from gdiv.base.escaping import escape_figure, write_csv
 from gdiv.base.files import replacing, write_json
 from gdiv.figures.panels import QUANTITY, SPEED, styled
+from gdiv.maps.export import write_shapes
 from gdiv.scenes.grid import box_polygon
 from gdiv.study.region.plan import OUTLINE, PRODUCTS, TABLE
-from gdiv.velocity.export import write_shapes
 
 #: Files that `write_summary` may write.
 SUMMARY_FILES = (TABLE, "collection.json", "map.gpkg", "map.png")

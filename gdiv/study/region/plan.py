@@ -13,6 +13,7 @@ from pydantic import ValidationError
 from gdiv.base.errors import InputError, StudyError, counted, listed
 from gdiv.base.files import remove_parts
 from gdiv.catalog import Glacier, Profile, load_catalog
+from gdiv.maps.export import write_shapes
 from gdiv.scenes.by_place import find_climate
 from gdiv.scenes.grid import box_polygon, choose_projection, study_grid
 from gdiv.scenes.masks import SURROUNDINGS
@@ -23,7 +24,6 @@ from gdiv.study.own_glacier import key_of
 from gdiv.study.region.costs import Estimate, estimate_rendered, estimate_stacks
 from gdiv.study.stored.outputs import CHECKSUMS
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.export import write_shapes
 
 #: Files of the plan and of the results in the folder of a region.
 PLAN = "plan.csv"

@@ -19,6 +19,7 @@ import pandas as pd
 from gdiv.base.errors import counted
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
+from gdiv.maps.headline import format_value
 from gdiv.stack import blocks
 from gdiv.study.opening import open_study
 from gdiv.study.region.atlas import write_atlas
@@ -31,7 +32,6 @@ from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.outputs import holding, mark_unfinished, recording_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.study import Study
-from gdiv.velocity.derived.headline import format_value
 
 #: Columns of the summary of a region. The last three are the mean speed that a report states, its
 #: error, and the trusted part of the ice.

@@ -24,17 +24,17 @@ from gdiv.base.files import locked, remove, remove_parts, replacing, write_json
 from gdiv.base.formats import FORMAT_KEY, format_of
 from gdiv.figures.report import COMPANIONS, REPORT as REPORT
 from gdiv.figures.report.context import Context as Context
+from gdiv.maps.export import PRODUCT_FILES, write_product, write_zarr
+from gdiv.maps.periods import is_stack
+from gdiv.maps.targets import TARGETS
+from gdiv.maps.ticoi import years_as_cube
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import describe_damage, find_damage, measure_size
 from gdiv.study.stored.run_record import UNFINISHED, read_sealed, write_sealed
 from gdiv.study.stored.writing import MARK
-from gdiv.velocity.exchange import TARGETS
-from gdiv.velocity.exchange.ticoi import years_as_cube
-from gdiv.velocity.export import PRODUCT_FILES, write_product, write_zarr
-from gdiv.velocity.periods import is_stack
 
 if TYPE_CHECKING:
-    from gdiv.velocity.tiled import StoredMap
+    from gdiv.maps.tiled import StoredMap
 
 #: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
 CHECKSUMS = "checksums.json"

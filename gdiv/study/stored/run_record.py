@@ -34,8 +34,8 @@ from gdiv.base.files import (
 )
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.catalog import Glacier
+from gdiv.maps.products import speed
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING
-from gdiv.velocity.products import speed
 
 #: File in which a run records the last success of each notebook, by its number.
 RECORD = "run.json"

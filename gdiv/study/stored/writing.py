@@ -54,6 +54,7 @@ from gdiv.base.parallel import (
     showing_progress,
     single_blas_thread,
 )
+from gdiv.maps.export import write_shapes
 from gdiv.scenes.archive_stack import describe_loss
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.rasters import DamageError
@@ -62,7 +63,6 @@ from gdiv.study.stored.cluster import connect
 from gdiv.study.stored.results import Kind, describe_damage, measure_size
 from gdiv.study.stored.run_record import zarr_target
 from gdiv.study.stored.workspace import check_space, relative
-from gdiv.velocity.export import write_shapes
 
 #: Attribute, or column, that marks synthetic results in every dataset and table.
 MARK = "synthetic"

@@ -5,6 +5,7 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 
+from gdiv.checks.stakes import compare_with_surveys
 from gdiv.figures.method_names import method_label
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
@@ -23,7 +24,6 @@ from gdiv.study.story.samples import load_overview
 from gdiv.study.study import Study
 from gdiv.study.summary import list_warnings
 from gdiv.study.tables import HEADINGS, join_intervals
-from gdiv.validation.stakes import compare_with_surveys
 
 SCORED = (
     "Each map is the mean of the years that it has. Flagged vectors count, and a gap counts as no "

@@ -8,17 +8,17 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import require_installed
+from gdiv.checks.mosaics import true_mosaic
 from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
 from gdiv.figures.method_names import method_label
 from gdiv.figures.panels import MOVING_FRACTION, SPEED, VERMILION
+from gdiv.maps.flags import is_trusted
+from gdiv.maps.periods import is_stack
 from gdiv.stack.product import annual_velocity
 from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS
 from gdiv.study.story.pictures import list_surveyed
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
-from gdiv.validation.mosaics import true_mosaic
-from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.periods import is_stack
 
 #: Cells of a layer, so that the saved page stays below 5 MB.
 MAX_CELLS = 60_000

@@ -5,16 +5,16 @@ from collections.abc import Mapping
 import pandas as pd
 import xarray as xr
 
+from gdiv.checks.real_data.gps import GROUPS
+from gdiv.checks.sites import average_residuals, compare_with_sites
 from gdiv.figures.stakes import plot_stakes
+from gdiv.maps.products import REPEATS_LABEL
 from gdiv.paper import average_pairs
 from gdiv.study.costs import LARGE
 from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS, paper_stakes
 from gdiv.study.story.paper_years import average_years, open_years
 from gdiv.study.story.recipes import score_ice, with_zero_motion
 from gdiv.study.study import Study
-from gdiv.validation.real_data.gps import GROUPS
-from gdiv.validation.sites import average_residuals, compare_with_sites
-from gdiv.velocity.products import REPEATS_LABEL
 
 #: Columns of `score_means`, in order.
 SCORES = [

@@ -3,6 +3,8 @@
 import os
 from pathlib import Path
 
+from gdiv.maps.export import PRODUCT_FILES, write_geotiffs, write_product, write_zarr
+from gdiv.maps.periods import with_own_period
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.stack.product import annual_velocity
 from gdiv.study.costs import LARGE
@@ -10,8 +12,6 @@ from gdiv.study.published import JOINT
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.workspace import JOURNAL
 from gdiv.study.study import Study
-from gdiv.velocity.export import PRODUCT_FILES, write_geotiffs, write_product, write_zarr
-from gdiv.velocity.periods import with_own_period
 
 #: Files of a product that hold its years.
 OF_YEARS = ("annual.zarr", "annual/*/*.tif")

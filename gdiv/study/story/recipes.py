@@ -5,16 +5,16 @@ from collections.abc import Mapping
 import pandas as pd
 import xarray as xr
 
+from gdiv.checks.mosaics import compare_with_truth, score_intervals, true_mosaic
+from gdiv.checks.stakes import compare_with_surveys, score_matchers
+from gdiv.maps.flags import is_trusted
+from gdiv.maps.products import REPEATS_LABEL
 from gdiv.paper import average_pairs
 from gdiv.raft.joint_labels import Labels
 from gdiv.study.annual import solve_labels
 from gdiv.study.published import CHAIN
 from gdiv.study.study import Study
 from gdiv.twin.truth import read_truth
-from gdiv.validation.mosaics import compare_with_truth, score_intervals, true_mosaic
-from gdiv.validation.stakes import compare_with_surveys, score_matchers
-from gdiv.velocity.flags import is_trusted
-from gdiv.velocity.products import REPEATS_LABEL
 
 #: Scores of `score_maps`, in order.
 SCORES = ["rmse", "rmse_low", "rmse_high", "compared", "misfit", "vector_misfit", "unflagged"]

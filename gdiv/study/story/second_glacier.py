@@ -7,15 +7,15 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import StudyError
+from gdiv.checks.real_data.sets import fetch_stack
 from gdiv.figures.method_names import method_label
 from gdiv.figures.rows import plot_speed_row
+from gdiv.maps.flags import is_trusted
 from gdiv.raft.joint_labels import Labels, label_frames
 from gdiv.scenes.folder_stack import open_stack
 from gdiv.study.stored.workspace import log_access
 from gdiv.study.study import Study
 from gdiv.twin.tongues import Tongue
-from gdiv.validation.real_data.sets import fetch_stack
-from gdiv.velocity.flags import is_trusted
 
 #: Swiss glaciers whose stacks have enough trusted ice for a score.
 SCORED = ("zmutt", "ischmeer", "rhone")

@@ -12,7 +12,7 @@ from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context
 from gdiv.figures.report.excerpt import clearest_summers
 from gdiv.figures.report.page import write_report
-from gdiv.velocity.derived.field import Field
+from gdiv.maps.field import Field
 
 pytestmark = pytest.mark.slow
 

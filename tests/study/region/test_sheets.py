@@ -7,10 +7,10 @@ import shapely
 import xarray as xr
 from known_flow import make_flow, with_years
 
+from gdiv.maps.export import write_zarr
 from gdiv.study.region.atlas import write_atlas
 from gdiv.study.region.plan import list_sheets
 from gdiv.study.stored.replaced import Replaced
-from gdiv.velocity.export import write_zarr
 
 
 @pytest.mark.slow

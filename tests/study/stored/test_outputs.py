@@ -214,7 +214,7 @@ def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeyp
     with holding(region):
         assert main(command) == 1 and not (region / "plan.csv").exists()
     with monkeypatch.context() as patch:
-        patch.setattr("gdiv.velocity.export.write_zarr", interrupt)
+        patch.setattr("gdiv.maps.export.write_zarr", interrupt)
         assert main(command) == 130
     for unfinished in (region, glacier):
         capsys.readouterr()

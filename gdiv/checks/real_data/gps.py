@@ -1,0 +1,93 @@
+"""Annual GPS surveys of GLAMOS, from a public map that holds a copy of its table."""
+
+import json
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+from pyproj import Transformer
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.files import read_text
+from gdiv.checks.real_data.swiss import CRS, DECIMALS
+
+#: Names of the surveyed glaciers in the table.
+SURVEYED = {"rhone": "Rhonegletscher", "silvretta": "Silvrettagletscher"}
+#: Sites of the Rhone Glacier. The first half has guided development. The second is only reported:
+#: no method or setting may be chosen on it.
+DEVELOPMENT_SITES = ("S01", "S03", "S05", "S07", "S09", "S23")
+TEST_SITES = ("S02", "S04", "S06", "S08", "S10", "S12")
+#: Sites that a study also scores separately. Those of "firn" lie above 2,700 m; some of them are
+#: bare in late summer, so texts call the first two groups the lower and the upper sites.
+GROUPS = {
+    "rhone": {
+        "tongue": ("S05", "S06", "S07", "S08", "S09", "S10", "S23"),
+        "firn": ("S01", "S02", "S03", "S04", "S12"),
+        "test": TEST_SITES,
+    }
+}
+#: First and last year in which a survey within the period of the scenes ends.
+YEARS = (2016, 2018)
+#: System along whose axes GLAMOS states displacements.
+LV03 = 21781
+#: Distance within which stakes are one site, m; several years of motion on Silvretta.
+SAME_SITE = 50
+CREDIT = """\
+GPS: GLAMOS (2025), Swiss Glacier Flow Velocity, release 2025, doi:10.18750/flowvelocity.2025.r2025,
+from a copy at github.com/com-480-data-visualization/glaciers. These surveys are free for scientific
+and non-commercial use, if their source is named.
+"""
+
+
+def read_surveys(glacier: str, page: Path) -> pd.DataFrame:
+    """Tabulate the surveys of a glacier; ``vx`` and ``vy`` are in m/yr along the axes of `CRS`."""
+    (line,) = re.findall(r"const GEOJSON = (.*);", read_text(page))
+    features = json.loads(line)["features"]
+    rows = pd.DataFrame(each["properties"] for each in features)
+    rows[["lon", "lat"]] = [each["geometry"]["coordinates"] for each in features]
+    rows = rows[rows.glacier == SURVEYED[glacier]]
+    rows = rows[rows.date_to.str[:4].astype(int).between(*YEARS)]
+
+    east, north = Transformer.from_crs(4326, LV03, always_xy=True).transform(rows.lon, rows.lat)
+    to_map = Transformer.from_crs(LV03, CRS, always_xy=True).transform
+    start = np.array(to_map(east, north))
+    end = np.array(to_map(east + rows.dx, north + rows.dy))
+    days = (pd.to_datetime(rows.date_to) - pd.to_datetime(rows.date_from)).dt.days.to_numpy()
+    vx, vy = (end - start) * DAYS_PER_YEAR / days
+
+    names = _name_by_number(rows.stake) if glacier == "rhone" else _name_by_place(rows, start)
+    table = pd.DataFrame({"name": names, "start": rows.date_from, "end": rows.date_to})
+    table = table.join(rows[["lon", "lat", "altitude"]].round(DECIMALS))
+    table = table.assign(vx=vx.round(2), vy=vy.round(2), speed=np.hypot(vx, vy).round(2))
+    table = table.dropna(subset="name")
+    return table.sort_values(["name", "start", "altitude"], ascending=[True, True, False])
+
+
+def _name_by_number(stakes: pd.Series) -> pd.Series:
+    """Name the sites of Rhone, whose stakes have two digits for their year and two for the site."""
+    names = "S" + stakes.str.extract(r"^\d\d(\d\d)$", expand=False)
+    return names.where(names.isin(DEVELOPMENT_SITES + TEST_SITES))
+
+
+def _name_by_place(rows: pd.DataFrame, positions: np.ndarray) -> list[str]:
+    """Count sites from the top of a glacier; a survey joins the first one near its position."""
+    sites: list[complex] = []
+    names = [""] * len(rows)
+    for row in np.argsort(-rows.altitude.to_numpy(), kind="stable"):
+        position = complex(*positions[:, row])
+        if all(abs(position - site) > SAME_SITE for site in sites):
+            sites.append(position)
+        number = next(n for n, site in enumerate(sites, 1) if abs(position - site) <= SAME_SITE)
+        names[row] = f"S{number:02}"
+    return names
+
+
+def write_surveys(
+    glacier: str, sites: Sequence[str], originals: Sequence[Path], path: Path
+) -> None:
+    """Write the surveys of some sites, or of all if none is named, and the credit beside them."""
+    table = read_surveys(glacier, *originals)
+    (table[table.name.isin(sites)] if sites else table).to_csv(path, index=False)
+    path.with_name("NOTE.md").write_text(CREDIT, "utf-8")

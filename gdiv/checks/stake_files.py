@@ -1,0 +1,403 @@
+"""Read stakes as they were kept in the field, from a file or from memory, and check each row.
+
+A table has one of three forms (docs/inputs.md): surveys with a vector, positions with a date, or
+speeds with a year. The first two become the standard surveys of `gdiv.checks.surveys`.
+"""
+
+import re
+import warnings
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import pyproj
+
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import InputError, listed
+from gdiv.checks.glamos import is_glamos, open_glamos
+from gdiv.checks.surveys import (
+    MAX_SPEED,
+    MOTIONS,
+    StakeError,
+    find_motion,
+    has_vectors,
+    standardise_surveys,
+    survey_year,
+)
+from gdiv.scenes.companions import TABLE_SUFFIXES
+from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
+from gdiv.scenes.grid import Box, box_polygon
+from gdiv.scenes.outlines import read_shapes
+from gdiv.scenes.sheets import read_sheet
+from gdiv.scenes.tables import Table, as_text
+
+STAKE = "(stakes?|poles?|point|site|station|marker|pegel|stangen?|punkt|balise|palina|messpunkt)"
+DATE = "(date|datum|time|t|day)"
+SYSTEM = r"(lv95|lv03|ch1903|utm\d*[ns]?|wgs84|dd|deg)?"
+#: Headings of coordinates, and the words that mark the first and the second survey.
+AXES = {
+    "lon": "(long?|lng|longitud[eo]|longitudine|laenge|lange)",
+    "lat": "(lat|latitud[eo]|latitudine|breite)",
+    "x": "(x|e|east(ing)?|ost(wert)?|est|rechtswert|xcoord|xcoordinate|xpos|(point|coord|utm)[xe])",
+    "y": "(y|n|north(ing)?|nord(wert)?|hochwert|ycoord|ycoordinate|ypos|(point|coord|utm)[yn])",
+}
+FIRST = "(start|begin|first|from|initial|von|debut|1)"
+SECOND = "(ende?|second|to|final|bis|fin|2)"  # codespell:ignore
+#: Usual headings of each column, as `gdiv.scenes.sheets.Headings`.
+HEADINGS = {
+    "name": f"name {STAKE}name {STAKE} {STAKE}(id|no|nr|number|nummer) nom(e|bre)? id label",
+    "year": "year jahr annee ann?o yr (survey|end)year year(end|2)",
+    "speed": "speed (surface|ice|flow|horizontal|annual)*(speed|velocity) (fliess)?geschwindigkeit "
+    "vitesse velocita velocidad vel v",
+    "date": "date datum fecha data (survey|measurement)date date(time|ofsurvey) timestamp",
+    "start": f"start {FIRST}{DATE}|{DATE}{FIRST} from|von|begin|debut",
+    "end": f"end {SECOND}{DATE}|{DATE}{SECOND} to|bis|ende|fin",  # codespell:ignore
+    **{name: f"{name} {axis}{SYSTEM} {FIRST}{axis}|{axis}{FIRST}" for name, axis in AXES.items()},
+    **{f"end_{name}": f"end{name} {SECOND}{axis}|{axis}{SECOND}" for name, axis in AXES.items()},
+    "v_east": "veast",
+    "v_north": "vnorth",
+    # In a table of `compare_with_stakes`, vx and vy are those of the map.
+    "vx": "measuredvx vx vel(ocity)?x",
+    "vy": "measuredvy vy vel(ocity)?y",
+    "dx": "dx de|deast|delta[xe]",
+    "dy": "dy dn|dnorth|delta[yn]",
+    "crs": "crs epsg srid",
+}
+#: Columns that identify a row, unlike those that are measured.
+LABELS = ("name", "year", "start", "end", "date")
+#: Columns that change places if x points north, as it does for many surveyors.
+PAIRS = (("x", "y"), ("end_x", "end_y"), ("vx", "vy"), ("dx", "dy"))
+#: Systems that are recognised by their numbers: degrees, and the Swiss LV95 and LV03.
+RECOGNISED = (4326, 2056, 21781)
+#: Names of systems, without spaces and in lower case.
+CRS_NAMES = {"wgs84": "4326", "lv95": "2056", "ch1903+": "2056", "lv03": "21781", "ch1903": "21781"}
+#: A CRS given by its code, as WKT or for PROJ. pyproj would guess the meaning of a mere name.
+CRS_FORM = re.compile(r"(\w+:)?\d+|.*[\[=].*", re.DOTALL)
+#: Units of length in metres, and of time in years.
+LENGTHS = {"mm": 0.001, "cm": 0.01, "m": 1.0, "km": 1000.0}
+TIMES = {"a|y|yr|years?|an|jahr": 1.0, "d|days?|tag|jour": 1 / DAYS_PER_YEAR}
+#: Degrees, optionally with minutes and seconds, and a sign or a hemisphere.
+PART = r"(\d+(?:\.\d*)?(?:e[+-]?\d+)?)"
+ANGLE = re.compile(
+    rf"([nsew+-]?) ?{PART}(?:[°o: ]+{PART}(?:[′'’: ]+{PART})?)?[°o′'’”\" ]*([nsew]?)"
+)
+
+
+def read_stake_table(
+    source: Path | pd.DataFrame, box: Box, map_crs: Any, needs_year: bool = True
+) -> gpd.GeoDataFrame:
+    """Read stakes from a table or from points; warnings name the rows that are left out.
+
+    `box` is the map in degrees; at least one stake must lie in it. Without `needs_year`, speeds
+    may lack their year.
+    """
+    name = source.name if isinstance(source, Path) else "the table of stakes"
+    try:
+        # 1. Find the form of the table, and the point of each row.
+        table, points = _open(source, name, box)
+        columns = _needed_columns(table, needs_year)
+        points = _locate(table, box, map_crs) if points is None else points
+
+        # 2. Read and check the rows.
+        stakes = _complete_rows(table, _read_cells(table, columns, points), columns)
+        values = pd.DataFrame(stakes).filter({*columns, "start", "end"})
+        is_repeated = values.assign(point=stakes.geometry.to_wkb()).duplicated()
+        _warn(stakes[is_repeated], name, "repeated and counted once")
+        stakes = stakes[~is_repeated]
+        _check_positions(table, stakes, box)
+
+        # 3. Convert them to speeds, or to standard surveys.
+        if "speed" in columns:
+            stakes = _as_speeds(table, stakes)
+        else:
+            stakes = _join_positions(stakes, name) if "date" in columns else stakes
+            stakes = standardise_surveys(stakes, map_crs, _read_crs(table))
+    except (InputError, StakeError) as error:
+        raise StakeError(str(error) if name in str(error) else f"{name}: {error}") from None
+    period = stakes.filter(["name", "year"] if "speed" in columns else ["name", "start", "end"])
+    _warn(stakes[period.duplicated()], name, "listed twice for one period")
+    return stakes.reset_index(drop=True)
+
+
+def _open(source: Path | pd.DataFrame, name: str, box: Box) -> tuple[Table, gpd.GeoSeries | None]:
+    """Cells of a source, and the point of each row if it has shapes."""
+    if isinstance(source, Path) and source.suffix.lower() not in TABLE_SUFFIXES:
+        source = read_shapes(source, "the file", ("Point", "MultiPoint"))
+    points = None
+    if isinstance(source, gpd.GeoDataFrame) and source.active_geometry_name is not None:
+        points = _as_points(source.geometry)
+        source = pd.DataFrame(source).drop(columns=source.active_geometry_name)
+        source["geometry"] = None if points is None else points.to_numpy()
+    sheet = read_sheet(source, HEADINGS, name)
+    if is_glamos(sheet):
+        return open_glamos(sheet, box), None
+    table = Table(sheet, HEADINGS, "stake")
+    return table, None if points is None else points[table.cells.index]
+
+
+def _as_points(shapes: gpd.GeoSeries) -> gpd.GeoSeries | None:
+    """Points by the number of their row, from 1; None if all shapes are missing."""
+    if len(shapes) and shapes.isna().all():
+        return None
+    if shapes.crs is None:
+        raise StakeError("the points have no CRS; assign it, such as set_crs(4326) for degrees")
+    is_point = shapes.geom_type.isin(["Point", "MultiPoint"]) & (shapes.count_geometries() < 2)
+    if not (is_point | shapes.isna()).all():
+        raise StakeError("it has shapes other than points; each stake must be one point")
+    points = shapes.representative_point().set_axis(range(1, len(shapes) + 1))
+    return points.where(np.isfinite(points.x + points.y))
+
+
+def _needed_columns(table: Table, needs_year: bool) -> list[str]:
+    """Columns of the form that a table has: surveys with vectors, dated positions, or speeds."""
+    present = set(table.cells)
+    written = pd.DataFrame(columns=[heading.lower() for heading in table.sheet.header])
+    # Columns under their very names take precedence over those that are recognised.
+    states_speeds = {"name", "year", "speed"} <= set(written) and not has_vectors(written)
+    if has_vectors(table.cells) and not states_speeds:
+        needed = ["name", "start", "end", *find_motion(present)]
+    elif "date" in present and not present & {"speed", "end"}.union(*MOTIONS):
+        needed = ["name", "date"]
+    else:
+        if present & {"end", "date"}:
+            present.add("year")
+        if {"u", "v"} <= set(written) and "speed" not in written:  # v is a component
+            present.discard("speed")
+        needed = ["name", "year", "speed"] if needs_year or "year" in present else ["name", "speed"]
+    if missing := [column for column in needed if column not in present]:
+        motions = "; ".join(" and ".join(pair) for pair in MOTIONS)
+        raise StakeError(
+            f"{table.name} lacks the column {', '.join(missing)}; each stake needs name, year, "
+            f"speed; or name and date; or name, start, end and one of: {motions}; "
+            f"{table.list_headings()}"
+        )
+    return needed
+
+
+def _locate(table: Table, box: Box, map_crs: Any) -> gpd.GeoSeries:
+    """Points of a table, in degrees, in its column crs, or in a system that puts them in a box."""
+    if {"lon", "lat"} <= set(table.cells):
+        return gpd.GeoSeries.from_xy(*(_read_column(table, n) for n in ("lon", "lat")), crs=4326)
+    no_position = StakeError(
+        f"{table.name} needs the position of each stake in the columns x, y and crs (such as "
+        f"{pyproj.CRS(map_crs).to_string()[:20]}), or in degrees in the columns lon and lat; "
+        f"{table.list_headings()}"
+    )
+    if not {"x", "y"} <= set(table.cells):
+        raise no_position
+
+    # 1. List the readings: each possible system, and for x and y also with x to the north.
+    x, y = table.numbers("x"), table.numbers("y")
+    heading = table.heading("x").lower()
+    stated = _read_crs(table)
+    systems = [stated] if stated else [map_crs] if "utm" in heading else RECOGNISED
+    straight = [gpd.GeoSeries.from_xy(x, y, crs=crs) for crs in systems]
+    swapped = [gpd.GeoSeries.from_xy(y, x, crs=crs) for crs in systems if crs != 4326]
+    readings = straight + swapped if "x" in heading else straight
+    if table.cells.empty:
+        return readings[0]
+
+    # 2. Take the reading that puts the most stakes on the map.
+    counts = [_inside(points, box).sum() for points in readings]
+    if not (stated or any(counts)):
+        raise no_position
+    best = int(np.argmax(counts))
+    is_swapped = best >= len(straight)
+    for first, second in PAIRS if is_swapped else ():
+        if first in table.cells and "x" in table.heading(first).lower():
+            table.rename({first: second, second: first})
+    if is_swapped or not stated:
+        axes = ", with x to the north and y to the east" if is_swapped else ""
+        message = f"{table.name}: positions are read in {readings[best].crs.name}{axes}"
+        warnings.warn(message, stacklevel=2)
+    return readings[best]
+
+
+def _read_crs(table: Table) -> pyproj.CRS | None:
+    """The one CRS that a table names in its column ``crs``, if any."""
+    cells = table.parse("crs", str).dropna() if "crs" in table.cells else []
+    names = sorted({re.sub(r"[.,]0$", "", cell) for cell in cells})
+    if len(names) > 1:
+        raise StakeError(f"the stakes have several CRS, {', '.join(names)}; convert them to one")
+    if not names:
+        return None
+    code = re.sub(r"(?i)^epsg\W*", "", names[0])
+    code = CRS_NAMES.get(code.lower().replace(" ", "").rpartition("/")[2], code)
+    if CRS_FORM.fullmatch(code):
+        with suppress(pyproj.exceptions.CRSError):
+            crs = pyproj.CRS.from_user_input(code)
+            if crs.is_projected or crs.is_geographic:
+                return crs
+    raise StakeError(
+        f"the crs '{names[0]}' of the stakes is unknown; write a code such as EPSG:2056"
+    )
+
+
+def _read_cells(table: Table, columns: list[str], points: gpd.GeoSeries) -> gpd.GeoDataFrame:
+    """Values of the needed `columns`, and of the others as far as they are clear."""
+    values = {}
+    for name in dict.fromkeys([*table.cells, *columns]):
+        if name == "year" and name in columns:
+            values[name] = _read_years(table, points)
+        elif name != "geometry":
+            values[name] = _read_column(table, name) if name in columns else table.infer(name)
+    return gpd.GeoDataFrame(values, geometry=points)
+
+
+def _read_column(table: Table, column: str) -> pd.Series:
+    """Values of a known column; speeds in m/yr and displacements in metres."""
+    if column == "name":
+        return table.column("name").map(as_text).astype(object).where(table.cells.name != "")
+    if column in ("start", "end", "date"):
+        return table.dates(column)
+    if column.endswith(("lon", "lat")):
+        return table.parse(column, _read_degrees).astype(float)
+    if column in ("dx", "dy"):
+        return table.numbers(column, _length_factor)
+    return table.numbers(column, None if column in ("end_x", "end_y") else _speed_factor)
+
+
+def _source_of(table: Table, column: str) -> str:
+    """Column from which a value is read; a year may be that of a date."""
+    return next(name for name in (column, "end", "date") if name in table.cells)
+
+
+def _read_years(table: Table, points: gpd.GeoSeries) -> pd.Series:
+    """Years of speeds. A date whose order is in doubt may still have a certain `survey_year`."""
+    column = _source_of(table, "year")
+    order = day_comes_first(table.cells.to_numpy().ravel())
+    readings = []
+    for day_first in (True, False) if order is None else (order,):
+        days = table.parse(column, partial(_day_in_year, day_first=day_first))
+        readings.append(survey_year(days.astype("datetime64[ns]"), points))
+    for row in points.index[abs(readings[0] - readings[-1]) > 0]:
+        raise table.fault(row, column, "may be in either of two summers; write it as YYYY-MM-DD")
+    return readings[0]
+
+
+def _complete_rows(table: Table, stakes: gpd.GeoDataFrame, columns: list[str]) -> gpd.GeoDataFrame:
+    """Rows with a position and their `LABELS`; only a stake that was not measured may lack them."""
+    labels = [name for name in columns if name in LABELS]
+    motion = [name for name in columns if name not in LABELS]
+    has_position = np.isfinite(stakes.geometry.x + stakes.geometry.y)
+    is_measured = stakes[motion].notna().any(axis=1) if motion else has_position
+    is_complete = has_position & stakes[labels].notna().all(axis=1)
+    for row in stakes.index[is_measured & ~is_complete]:
+        for name in labels:
+            if pd.isna(stakes[name][row]):
+                raise table.fault(row, _source_of(table, name), "is missing; fill it in")
+        raise _position_fault(table, row, "is not a position; fill in both coordinates")
+    _warn(stakes[~is_complete], table.name, "incomplete and left out")
+    return stakes[is_complete]
+
+
+def _check_positions(table: Table, stakes: gpd.GeoDataFrame, box: Box) -> None:
+    """Raise an error for swapped coordinates, and name the stakes outside a box."""
+    points = stakes.geometry
+    inside = _inside(points, box)
+    if len(stakes) and not inside.any():
+        raise StakeError(
+            f"{table.name} has no stake within the map's box {np.round(box, 4).tolist()}; check "
+            f"its CRS, and that longitude and latitude are not swapped"
+        )
+    swapped = gpd.GeoSeries.from_xy(points.y, points.x, crs=points.crs)
+    for row in stakes.index[~inside & _inside(swapped, box)]:
+        raise _position_fault(table, row, "is on the map only if swapped with the other coordinate")
+    for row in stakes.index[~(points.to_crs(4326).y.abs() <= 90)]:
+        raise _position_fault(table, row, "is not a position on Earth; check both coordinates")
+    if "synthetic" not in stakes:  # a twin has the stakes of the catalog, whatever its box
+        _warn(stakes[~inside], table.name, "outside the map and not compared")
+
+
+def _position_fault(table: Table, row: int, problem: str) -> InputError:
+    """Error that names the point of a row, or its empty or else its first coordinate."""
+    columns = [name for name in ("lon", "lat", "x", "y") if name in table.cells][:2]
+    if not columns or "geometry" in table.cells:
+        stake = f"the point of the stake {table.cells.name[row]}"
+        return InputError(f"{table.name}, row {row}: {stake} {problem}")
+    empty = [name for name in columns if pd.isna(table.parse(name, str)[row])]
+    return table.fault(row, (empty or columns)[0], problem)
+
+
+def _inside(points: gpd.GeoSeries, box: Box) -> pd.Series:
+    return points.to_crs(4326).intersects(box_polygon(box))
+
+
+def _as_speeds(table: Table, stakes: gpd.GeoDataFrame) -> gpd.GeoDataFrame:
+    """Stakes with a plausible speed, which `has_vectors` does not take for surveys."""
+    for row in stakes.index[(stakes.speed < 0) | (stakes.speed > MAX_SPEED)]:
+        raise table.fault(row, "speed", f"is a negative speed or above {MAX_SPEED:,} m/yr")
+    stakes = stakes.drop(columns="start") if has_vectors(stakes) else stakes
+    return stakes.astype({"year": int}) if "year" in stakes else stakes
+
+
+def _join_positions(positions: gpd.GeoDataFrame, name: str) -> gpd.GeoDataFrame:
+    """Surveys from each position of a stake to its next one."""
+    positions = positions.sort_values("date", kind="stable")
+    degrees = positions.geometry.to_crs(4326)
+    ends = pd.DataFrame({"end": positions.date, "end_lon": degrees.x, "end_lat": degrees.y})
+    following = ends.groupby(positions.name).shift(-1)
+    surveys = positions[["name", "geometry"]].assign(start=positions.date, **following)
+    _warn(
+        positions[surveys.end == surveys.start],
+        name,
+        "twice on one date, read as the old and then the new position of a stake that was reset",
+    )
+    surveys = surveys[surveys.end > surveys.start]
+    if len(positions) and surveys.empty:
+        raise StakeError("no stake has positions of two dates; add them, or a column speed")
+    _warn(positions[~positions.name.isin(surveys.name)], name, "surveyed once and left out")
+    return surveys.sort_index()
+
+
+def _warn(stakes: pd.DataFrame, name: str, fate: str) -> None:
+    if len(stakes):
+        rows = listed(f"{stake} (row {row})" for row, stake in stakes.name.fillna("").items())
+        warnings.warn(f"{name}: {fate}: {rows}", stacklevel=2)
+
+
+def _day_in_year(cell: object, day_first: bool) -> pd.Timestamp:
+    """A date, or the middle of a year; of two years such as 2020/21, the second counts."""
+    text = re.sub(r"[.,]0$", "", str(cell))
+    if match := re.fullmatch(r"((?:1[89]|20)\d\d)(?: ?[-–/] ?(\d\d|\d{4}))?", text):
+        year = int(match[1])
+        if not match[2]:
+            return pd.Timestamp(year, 7, 1)
+        if int(match[2]) in (year + 1, (year + 1) % 100) and int(match[2]) > 12:  # not a month
+            return pd.Timestamp(year + 1, 7, 1)
+    try:
+        return parse_date(text, day_first)
+    except DateError:
+        raise ValueError("is not a year; write that of the second survey, such as 2021") from None
+
+
+def _read_degrees(cell: object) -> float:
+    """Degrees east or north, up to 180, from a cell such as -6.94, 6,94° W or 45°54'12" N."""
+    if match := ANGLE.fullmatch(plain_text(str(cell)).replace(",", ".")):
+        degrees, minutes, seconds = (float(part or 0) for part in match.groups()[1:4])
+        angle = degrees + minutes / 60 + seconds / 3600
+        if angle <= 360 and max(minutes, seconds) < 60:
+            is_negative = bool(set("-sw") & {match[1], match[5]})
+            return -angle if is_negative else angle - 360 * (angle > 180)
+    raise ValueError("is not in degrees; write it as 6.94, or name columns in metres x and y")
+
+
+def _speed_factor(unit: str) -> float:
+    """Factor to m/yr of a unit such as "m/a", "m yr-1" or "cm per day"; 1 if empty."""
+    text = plain_text(unit or "m/yr")
+    for time, years in TIMES.items():
+        pattern = rf"([ckm]?m)(?:et[er]{{2}}s?)?[\W_]*(?:per|pro|par)?[\W_]*(?:{time})(?:\^?-1)?"
+        if match := re.fullmatch(pattern, text):
+            return LENGTHS[match[1]] / years
+    raise ValueError(f"has the unknown unit '{unit}'; write a number in m/yr")
+
+
+def _length_factor(unit: str) -> float:
+    """Factor to metres of a unit such as "cm"; 1 if empty."""
+    if unit and unit not in LENGTHS:
+        raise ValueError(f"has the unknown unit '{unit}'; write a number in metres")
+    return LENGTHS[unit or "m"]

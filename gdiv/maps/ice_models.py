@@ -1,0 +1,143 @@
+"""One velocity map with the names, units, axes and gaps of IGM and of OGGM."""
+
+import warnings
+from dataclasses import dataclass
+from pathlib import Path
+
+import numpy as np
+import xarray as xr
+from odc.geo.geobox import GeoBox
+
+from gdiv.maps.export import REPEATED_ATTRIBUTES
+from gdiv.maps.field import Field, ProductError
+from gdiv.maps.flags import HALF
+from gdiv.maps.model_grid import PROJECTION
+from gdiv.maps.periods import with_own_period
+from gdiv.maps.products import layer_attributes, reproject_velocity
+from gdiv.pixels.arrays import Image, Mask
+from gdiv.scenes.elevation import read_elevation
+from gdiv.scenes.grid import grid_crs, pixel_centres, with_crs
+
+AXES = ("y", "x")
+DESCRIPTIONS = {
+    "v": "surface speed",
+    "vx": "surface velocity along x",
+    "vy": "surface velocity along y",
+    "v_error": "uncertainty (1 sigma) of the speed",
+    "vx_error": "uncertainty (1 sigma) of the velocity along x",
+    "vy_error": "uncertainty (1 sigma) of the velocity along y",
+}
+#: Difference of two surfaces that resampling may cause, m.
+SAME_SURFACE = 5.0
+#: Name of IGM's one number for the error of all vectors.
+IGM_ERROR = "velsurfobs_std"
+
+
+@dataclass(frozen=True)
+class Observed:
+    """A velocity on the grid of a model, north up; gaps and the ground are NaN."""
+
+    grid: GeoBox
+    layers: dict[str, Image]
+    ice: Mask
+    attributes: dict[str, str]
+
+
+def place_on_grid(field: Field, grid: GeoBox, keep_flagged: bool) -> Observed:
+    """Resample the vectors of the ice; the ground is removed first, or it would slow the margin."""
+    usable = field.measured if keep_flagged else field.trusted
+    if not usable.any():
+        raise ProductError(
+            "the ice has no vector that is free of doubt; see the flags, and export the vectors "
+            "in doubt with --keep-flagged or keep_flagged=True"
+        )
+    maps = {name: np.where(usable, field.read(name), np.nan) for name in DESCRIPTIONS}
+    ice = field.ice
+    if grid != field.dataset.odc.geobox:
+        layers = {
+            name: (AXES, each) for name, each in (maps | {"ice": ice.astype(np.float32)}).items()
+        }
+        axes = {axis: field.dataset[axis].values for axis in AXES}
+        velocity = with_crs(xr.Dataset(layers, axes), field.crs.to_wkt())
+        ice = velocity.ice.odc.reproject(grid, resampling="average").values >= HALF
+        velocity = reproject_velocity(velocity, grid, abs(grid.resolution.x))
+        maps = {name: np.asarray(velocity[name], np.float32) for name in DESCRIPTIONS}
+    if np.isnan(maps["vx"]).all():
+        raise ProductError("no cell of the grid has a velocity; check its place, CRS and cell size")
+    stated = with_own_period(field.dataset).attrs
+    attributes = {name: stated[name] for name in REPEATED_ATTRIBUTES if name in stated}
+    return Observed(grid, maps, ice, attributes)
+
+
+def arrange_for_igm(observed: Observed, own: xr.Dataset, dem: str | Path | None) -> xr.Dataset:
+    """Add the velocity to the user's `own` maps. IGM needs a surface, a rising y and no time."""
+    model = _empty(observed, own).assign(own.data_vars)
+    model.attrs = own.attrs | model.attrs
+    if dem:
+        surface = read_elevation(dem, None, observed.grid)
+        if np.isnan(surface).any():
+            raise ProductError(
+                f"{dem} covers {np.floor(100 * np.isfinite(surface).mean()):.0f} % of the grid, "
+                "and IGM needs all; fill its gaps, or pass a smaller grid with --grid"
+            )
+        model["usurf"] = (AXES, surface, {"units": "m", "long_name": "surface elevation"})
+        _follow_surface(model)
+    if not {"usurf", "topg"} & set(model):
+        raise ProductError(
+            "IGM cannot start without a surface; add an elevation model (--dem FILE), or IGM's "
+            "input file with usurf or topg (--grid input.nc)"
+        )
+    if "icemask" not in model:
+        model["icemask"] = (AXES, observed.ice.astype(np.float32), {"long_name": "ice mask"})
+    for name in ("usurf", "icemask"):
+        if name in model and f"{name}obs" not in model:
+            model[f"{name}obs"] = model[name]
+    for name, component in (("uvelsurfobs", "vx"), ("vvelsurfobs", "vy")):
+        labels = {"units": "m/y", "long_name": DESCRIPTIONS[component]}
+        model[name] = (AXES, observed.layers[component], labels)
+    errors = np.stack(
+        [
+            observed.layers[name][np.isfinite(observed.layers["vx"])]
+            for name in ("vx_error", "vy_error")
+        ]
+    )
+    if np.isfinite(errors).any():
+        model.attrs[IGM_ERROR] = float(np.sqrt(np.nanmean(errors**2)))
+    return model.isel(y=slice(None, None, -1))
+
+
+def _follow_surface(model: xr.Dataset) -> None:
+    """Let the user's other maps agree with a new surface, in place, and say so."""
+    if "usurfobs" in model:
+        model["usurfobs"] = model.usurf
+        warnings.warn("the elevation model replaces usurfobs of the grid too", stacklevel=2)
+    if {"topg", "thk"} <= set(model):
+        misfit = float(abs(model.usurf - model.topg - model.thk).where(model.thk > 0).mean())
+        if misfit > SAME_SURFACE:
+            warnings.warn(
+                f"topg plus thk of the grid differs from the new surface by {misfit:.0f} m on "
+                "average; correct one of them, or leave out the elevation model",
+                stacklevel=2,
+            )
+
+
+def arrange_for_oggm(observed: Observed, own: xr.Dataset) -> xr.Dataset:
+    """Name the maps like those of OGGM's shop, so that they can be appended to ``gridded_data``."""
+    model = _empty(observed, own)
+    for name, values in observed.layers.items():
+        labels = {"units": "m yr-1", "long_name": DESCRIPTIONS[name]}
+        model[f"gdiv_{name}"] = (AXES, values, labels)
+    return model
+
+
+def _empty(observed: Observed, own: xr.Dataset) -> xr.Dataset:
+    """A dataset with the user's exact coordinates and projection, or else those of the grid."""
+    centres = own if own.coords else pixel_centres(observed.grid)
+    axes = {
+        axis: xr.Variable(
+            axis, np.array(centres[axis]), layer_attributes(axis), {"_FillValue": None}
+        )
+        for axis in AXES
+    }
+    projection = own.attrs.get(PROJECTION) or grid_crs(observed.grid).proj.to_string()
+    return xr.Dataset(coords=axes, attrs=observed.attributes | {PROJECTION: projection})

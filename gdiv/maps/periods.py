@@ -1,0 +1,215 @@
+"""The time that a velocity covers.
+
+A single map states it in the attributes ``date_start`` and ``date_end``. Years have
+the coordinates ``start`` and ``end``. These take precedence, because they follow a selection,
+while attributes still describe the dataset from which it was made.
+"""
+
+import re
+import warnings
+from collections.abc import Mapping
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.base.errors import listed
+from gdiv.maps.flags import FLAGS, has_flag
+
+#: Attributes with the period of a mean of pairs, and with that of any other map.
+PERIOD_ATTRIBUTES = (("first_date", "last_date"), ("date_start", "date_end"))
+#: Attribute of a dataset whose period spans several maps. It reveals that the period is outdated
+#: after an operation that drops ``start`` and ``end``, such as a mean of some of the maps.
+SPANNED = "date_comment"
+#: Prefix of the variables of a stack that hold each year beside the mean.
+ANNUAL_PREFIX = "annual_"
+#: A period in a title.
+TITLE_PERIOD = re.compile(r", \d{4}-\d\d-\d\d( [\d:]+)? to \d{4}-\d\d-\d\d( [\d:]+)?")
+#: Shorter periods are stated with the time of day, whose omission would change them by over 3 %.
+SHORT = pd.Timedelta(days=30)
+#: Fraction of the time of a mean that may lie between its maps. The mean dates of successive
+#: means of pairs differ by a few weeks.
+MAX_GAPS = 0.1
+#: Variables that `mean_over_time` averages.
+AVERAGED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
+#: Attribute with the number of years in the mean of a stack.
+PERIODS = "periods"
+#: Attribute of speeds within seasons, which are no annual means: "summer", or else "season".
+PART_OF_YEAR = "part_of_year"
+#: Attributes that hold only for all years together, and their beginning after a selection.
+STATEMENTS = ("change", "seasons", "months")
+OF_ALL_YEARS = "in all years of the stack, not only the selected ones: "
+#: Longest time from a scene to the middle of its season.
+LONGEST_SEASON = pd.Timedelta(days=270)
+Periods = tuple[pd.DatetimeIndex, pd.DatetimeIndex]
+
+
+def is_stack(velocity: xr.Dataset) -> bool:
+    """Check whether a velocity has the years of a stack; its ``vx`` is then their mean."""
+    return any(str(name).startswith(ANNUAL_PREFIX) for name in velocity)
+
+
+def complete_years(velocity: xr.Dataset) -> xr.Dataset:
+    """Give the years of a stack their axis after a selection, and flags if they are too old."""
+    if not is_stack(velocity):
+        return velocity
+    if "time" in velocity.coords and not velocity["time"].dims:
+        names = [name for name in map(str, velocity) if name.startswith(ANNUAL_PREFIX)]
+        dates = {n: ("time", [velocity[n].values]) for n in ("time", "year", "start", "end")}
+        years = {name: velocity[name].expand_dims("time").variable for name in names}
+        velocity = velocity.drop_vars(dates).assign(years).assign_coords(dates)
+    if "annual_flags" not in velocity and "flags" in velocity:  # up to release 0.2.0
+        flags = velocity["flags"].variable
+        sizes = {"time": velocity.sizes["time"], **flags.sizes}
+        velocity = velocity.assign(annual_flags=flags.set_dims(sizes))
+    return velocity
+
+
+def select_year(velocity: xr.Dataset, year: int) -> xr.Dataset:
+    """Select one map with its own dates from a stack, or from a dataset of years."""
+    if is_stack(velocity):
+        velocity = complete_years(velocity)
+        stored = [name for name in map(str, velocity) if name.startswith(ANNUAL_PREFIX)]
+        velocity = velocity[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored})
+    index = velocity["year"].values.ravel().tolist().index(year)
+    return with_own_period(velocity.isel(dict.fromkeys(velocity["year"].dims, index)))
+
+
+def as_selected(velocity: xr.Dataset) -> xr.Dataset:
+    """Replace the mean of a stack by that of the years which the user has selected from it.
+
+    xarray selects only in the variables that have years, and leaves the mean of all. The trend and
+    the seasons stay those of all years.
+    """
+    if not {"year", "start", "end"} <= set(velocity.coords):
+        return velocity
+    if not is_stack(velocity) and PERIODS in velocity.attrs and _lacks_years(velocity):
+        message = "these maps are the mean of all years; select a year from gdiv.annual_velocity"
+        warnings.warn(message, stacklevel=2)
+    if not is_stack(velocity) or not _lacks_years(velocity):
+        return velocity
+    stack = complete_years(velocity)
+    stored = [name for name in map(str, stack) if name.startswith(ANNUAL_PREFIX)]
+    mean = mean_over_time(stack[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored}))
+    if {"vx", "vy"} <= set(mean) and "v" in velocity:
+        mean["v"] = ((mean.vx**2 + mean.vy**2) ** 0.5).assign_attrs(velocity.v.attrs)
+    selected = velocity.copy()
+    for name in mean.keys() & velocity.keys():
+        layer = velocity[name]
+        selected[name] = layer.copy(data=mean[name].transpose(*layer.dims).data.astype(layer.dtype))
+    selected.attrs = dict(mean.attrs)
+    if not any(selected.attrs.get(name, "").startswith(OF_ALL_YEARS) for name in STATEMENTS):
+        stated = {name: selected.attrs[name] for name in STATEMENTS if selected.attrs.get(name)}
+        selected.attrs |= {name: OF_ALL_YEARS + text for name, text in stated.items()}
+    return selected.assign_attrs({PERIODS: velocity["year"].size})
+
+
+def _lacks_years(stack: xr.Dataset) -> bool:
+    if PERIODS in stack.attrs:
+        return bool(stack["year"].size < stack.attrs[PERIODS])
+    if "date_start" not in stack.attrs:
+        return not stack["year"].dims
+    # Up to release 0.3.0, only the dates show it.
+    before = stack["start"].values.min() - pd.Timestamp(stack.attrs["date_start"])
+    after = pd.Timestamp(stack.attrs["date_end"]) - stack["end"].values.max()
+    return bool(max(before, after) > LONGEST_SEASON)
+
+
+def own_periods(velocity: xr.Dataset) -> Periods | None:
+    """Start and end of each map of ``vx``; None unless they are coordinates."""
+    if is_stack(velocity) or not {"start", "end"} <= set(velocity.variables):
+        return None
+    start, end = velocity["start"], velocity["end"]
+    maps = [layer for layer in velocity.data_vars.values() if "x" in layer.dims]
+    is_shared = all(any(axis in layer.dims for layer in maps) for axis in start.dims)
+    if start.dtype.kind != "M" or not start.size or not is_shared:
+        return None
+    return pd.DatetimeIndex(start.values.ravel()), pd.DatetimeIndex(end.values.ravel())
+
+
+def period_attributes(start: pd.Timestamp, end: pd.Timestamp) -> dict[str, str]:
+    """Format a period as ``date_start`` and ``date_end``."""
+    has_times = end - start < SHORT and (start, end) != (start.normalize(), end.normalize())
+    form = "%Y-%m-%dT%H:%M:%S" if has_times else "%Y-%m-%d"
+    return {"date_start": start.strftime(form), "date_end": end.strftime(form)}
+
+
+def format_period(start: pd.Timestamp, end: pd.Timestamp) -> str:
+    """Format a period as text, such as "2020-08-15 to 2021-08-15"."""
+    return " to ".join(period_attributes(start, end).values()).replace("T", " ")
+
+
+def name_part_in(title: str, part: str) -> str:
+    """Begin a title with a part of the year, as in "Summer surface velocity"."""
+    adjective = {"summer": "Summer", "season": "Seasonal"}.get(part)
+    return f"{adjective} {title[:1].lower()}{title[1:]}" if adjective else title
+
+
+def state_part_of_year(attributes: Mapping[Any, Any]) -> str | None:
+    """State the seasons of a map with their dates; None if its speeds are those of years."""
+    if not (part := attributes.get(PART_OF_YEAR)):
+        return None
+    if "date_start" not in attributes:
+        return f"the {part}s"
+    start, end = (pd.Timestamp(attributes[name]) for name in ("date_start", "date_end"))
+    plural = "s" * (attributes.get(PERIODS, 1) > 1 or end - start > pd.Timedelta(days=365))
+    return f"the {part}{plural} from {format_period(start, end)}"
+
+
+def without_period(velocity: xr.Dataset) -> xr.Dataset:
+    """Remove the dates from the attributes and the title, where a selection would outdate them."""
+    outdated = {SPANNED, PERIODS}.union(*PERIOD_ATTRIBUTES)
+    undated = velocity.copy()
+    undated.attrs = {name: value for name, value in velocity.attrs.items() if name not in outdated}
+    if "title" in undated.attrs:
+        undated.attrs["title"] = TITLE_PERIOD.sub("", undated.attrs["title"])
+    return undated
+
+
+def with_own_period(velocity: xr.Dataset) -> xr.Dataset:
+    """State the period of the coordinates, if there are any, in the attributes and the title."""
+    if (periods := own_periods(velocity)) is None:
+        return without_period(velocity) if SPANNED in velocity.attrs else velocity
+    start, end = periods[0].min(), periods[1].max()
+    undated = without_period(velocity)
+    title = f"{undated.attrs.get('title', 'Surface velocity')}, {format_period(start, end)}"
+    attributes = period_attributes(start, end) | {"title": title}
+    if len(periods[0]) > 1:
+        attributes[SPANNED] = "each map has its own dates in the coordinates start and end"
+    return undated.assign_attrs(attributes)
+
+
+def find_gaps(starts: pd.DatetimeIndex, ends: pd.DatetimeIndex) -> Periods:
+    """Find the times between the first and the last of some periods that none of them covers."""
+    order = starts.argsort()
+    reached = pd.DatetimeIndex(np.maximum.accumulate(ends.values[order]))[:-1]
+    following = starts[order][1:]
+    return reached[following > reached], following[following > reached]
+
+
+def mean_over_time(velocity: xr.Dataset) -> xr.Dataset:
+    """Average years, weighted by their lengths; NaN where one of them has no value."""
+    periods = own_periods(velocity)
+    if periods is None or not velocity["start"].dims:
+        raise ValueError(
+            "the dataset has no years to average; pass the result of gdiv.annual_velocity"
+        )
+    starts, ends = periods
+    axis = str(velocity["start"].dims[0])
+    gap_starts, gap_ends = find_gaps(starts, ends)
+    if (gap_ends - gap_starts).to_series().sum() > MAX_GAPS * (ends.max() - starts.min()):
+        gaps = listed(map(format_period, gap_starts, gap_ends))
+        warnings.warn(f"the mean leaves out the gaps between its maps: {gaps}", stacklevel=3)
+    days = xr.Variable(axis, (ends - starts).values / np.timedelta64(1, "D"))
+    weights = (days / days.sum()).astype(np.float32)
+    layers: dict[str, Any] = {}
+    for name in filter(velocity.__contains__, AVERAGED):
+        total = (velocity[name] * weights).sum(axis, skipna=False)
+        layers[name] = total.assign_attrs(velocity[name].attrs)
+    if "flags" in velocity:
+        flags = velocity["flags"]
+        bits = (bit * has_flag(flags, name).any(axis) for name, bit in FLAGS.items())
+        layers["flags"] = xr.DataArray(sum(bits)).astype(np.int16).assign_attrs(flags.attrs)
+    mean = xr.Dataset(layers, attrs=velocity.attrs)
+    return with_own_period(mean.assign_coords(start=starts.min(), end=ends.max()))

@@ -1,0 +1,141 @@
+"""Export a velocity for another program: check the request, choose year and grid, and write."""
+
+import warnings
+from dataclasses import dataclass
+from pathlib import Path
+
+import pyproj
+import xarray as xr
+from affine import Affine
+from odc.geo.geobox import GeoBox
+
+from gdiv.base.errors import check_limit, listed
+from gdiv.maps.export import write_compressed, write_netcdf
+from gdiv.maps.field import Field, ProductError
+from gdiv.maps.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid
+from gdiv.maps.model_grid import read_model_file
+from gdiv.maps.periods import select_year
+from gdiv.maps.products import reproject_velocity
+from gdiv.maps.qgis_layers import SPEED_STYLE, write_layers
+from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
+
+#: Programs and formats of ``gdiv export``, with the default name of each export.
+TARGETS = {"netcdf": "velocity.nc", "igm": "igm.nc", "oggm": "oggm.nc", "qgis": "qgis"}
+
+
+@dataclass(frozen=True)
+class Request:
+    """Options of an export, which `gdiv.accessor.GdivAccessor.export` explains."""
+
+    year: int | None = None
+    grid: str | Path | None = None
+    crs: int | str | None = None
+    resolution: float | None = None
+    dem: str | Path | None = None
+    keep_flagged: bool = False
+    overwrite: bool = False
+
+
+@without_cf_notes()
+def export_velocity(velocity: xr.Dataset, target: str, path: Path, request: Request) -> Path:
+    """Write a velocity, which is north up, for one of the `TARGETS`."""
+    _check_request(target, path, request)
+    velocity = require_crs(_choose_year(velocity, target, request.year))
+    grid, own = _choose_grid(velocity, request)
+    if verdict := velocity.attrs.get("verdict"):
+        warnings.warn(verdict, stacklevel=4)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    if target in ("igm", "oggm"):
+        observed = place_on_grid(Field(velocity), grid, request.keep_flagged)
+        if target == "igm":
+            model = arrange_for_igm(observed, own, request.dem)
+        else:
+            model = arrange_for_oggm(observed, own)
+        write_compressed(model, path)
+        return path
+    if grid != velocity.odc.geobox:
+        velocity = reproject_velocity(velocity.compute(), grid, abs(grid.resolution.x))
+    if target == "netcdf":
+        return write_netcdf(velocity, path)
+    write_layers(Field(velocity), path, request.keep_flagged)
+    return path
+
+
+def _check_request(target: str, path: Path, request: Request) -> None:
+    if target not in TARGETS:
+        raise ProductError(f"cannot export for {target!r}; choose one of {listed(TARGETS)}")
+    if request.dem and target != "igm":
+        raise ProductError("only the export for IGM takes an elevation model; leave it out")
+    if request.grid and request.resolution is not None:
+        raise ProductError("a grid has its own resolution; pass only one of them")
+    if request.grid and Path(request.grid).resolve() == path.resolve():
+        raise ProductError(f"the export would replace its grid {path}; name another output")
+    if not path.exists():
+        return
+    if path.is_dir() != (target == "qgis"):
+        kind = "a folder" if target == "qgis" else f"a file, such as {path / TARGETS[target]}"
+        raise ProductError(f"cannot write to {path}; name {kind}")
+    if path.is_dir() and not any(path.iterdir()):
+        return
+    if path.is_dir() and not (path / SPEED_STYLE).exists():
+        raise ProductError(f"{path} contains other files; name a new folder")
+    if not request.overwrite:
+        raise ProductError(
+            f"{path} already exists; name another output, or add --overwrite or overwrite=True"
+        )
+
+
+def _choose_year(velocity: xr.Dataset, target: str, year: int | None) -> xr.Dataset:
+    years = velocity["year"].values.ravel().tolist() if "year" in velocity.coords else []
+    if year is None:
+        if years and velocity.vx.ndim > 2 and target != "netcdf":
+            raise ProductError(f"the velocity has several maps; choose a --year of {listed(years)}")
+        return velocity
+    if year not in years:
+        fix = f"choose one from {min(years)} to {max(years)}" if years else "leave the year out"
+        raise ProductError(f"the velocity has no year {year}; {fix}")
+    return select_year(velocity, year)
+
+
+def _choose_grid(velocity: xr.Dataset, request: Request) -> tuple[GeoBox, xr.Dataset]:
+    """The grid of the export, and the maps of the user's file on it."""
+    source: GeoBox = velocity.odc.geobox
+    crs = None if request.crs is None else _check_crs(request.crs)
+    grid, own = source, xr.Dataset()
+    if request.grid:
+        grid, own = read_model_file(Path(request.grid), crs)
+        _check_crs(grid_crs(grid).to_wkt())
+        if crs and grid.crs != crs:
+            raise ProductError(f"{request.grid} states another projection; leave out the CRS")
+        if not grid.extent.intersects(source.footprint(grid_crs(grid))):
+            raise ProductError(f"{request.grid} does not overlap the velocity; check its CRS")
+    resolution = abs(grid.resolution.x) if request.resolution is None else request.resolution
+    largest = min(source.shape) * abs(source.resolution.x) / 2  # leaves two rows and columns
+    if not 0 < resolution <= largest:
+        raise ProductError(
+            f"the resolution must be between 0 and {largest:g} m, got {resolution:g}"
+        )
+    if not request.grid and (crs or request.resolution):
+        grid = _make_grid(source, crs, resolution)
+    check_limit("pixels", grid.width * grid.height, "the grid of the export")
+    return grid, own
+
+
+def _make_grid(source: GeoBox, crs: str | None, resolution: float) -> GeoBox:
+    if crs and source.crs != crs:
+        return GeoBox.from_geopolygon(source.footprint(crs), resolution=resolution)
+    # Whole cells within the map, so that an elevation model of the scenes covers all of them.
+    factor = resolution / abs(source.resolution.x)
+    shape = int(source.height / factor), int(source.width / factor)
+    return GeoBox(shape, source.affine @ Affine.scale(factor), source.crs)
+
+
+def _check_crs(name: int | str) -> str:
+    fix = "name a projected CRS in metres, such as EPSG:3413"
+    try:
+        crs = pyproj.CRS.from_user_input(name)
+    except pyproj.exceptions.CRSError:
+        raise ProductError(f"the CRS {name} is unknown; {fix}") from None
+    if not crs.is_projected or crs.axis_info[0].unit_name != "metre":
+        raise ProductError(f"a velocity cannot be exported in {crs.name}; {fix}")
+    return crs.to_string()

@@ -1,0 +1,184 @@
+"""`gdiv sample --real` and the sets, with invented originals in the form of the public ones."""
+
+import json
+import runpy
+
+import numpy as np
+import pandas as pd
+import pytest
+import rasterio
+import xarray as xr
+from places import ROOT
+from real_sets import REQUIRED, need_set
+
+import gdiv
+from gdiv.base.files import hash_file
+from gdiv.checks.real_data import millan, originals, sets, swiss
+from gdiv.command import main
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.item_tables import list_files
+from gdiv.scenes.load import read_numbers
+
+CROP = swiss.Crop(453000, 5162000, 48, 40)
+PIXELS = np.random.default_rng(0).integers(1000, 6000, (3, 40, 48), np.uint16)
+SCENES = ("ice_20150908.tif", "ice_20160909.tif")
+SURVEY = {"stake": "1505", "glacier": "Rhonegletscher", "dx": 30, "dy": -40, "altitude": 2600}
+SURVEY |= {"date_from": "2015-09-10", "date_to": "2016-09-09"}
+SAMPLE = ["sample", "--real", "rhone"]
+
+
+@pytest.fixture
+def host(serve, tmp_path, monkeypatch):
+    (www := tmp_path / "www").mkdir()
+    for name in SCENES:
+        stretched = PIXELS.repeat(2, 1).repeat(2, 2)
+        swiss.write_bands(www / name, stretched, "abc", "EPSG:2056", CROP.transform)
+    others = [{"stake": "R5"}, {"glacier": "another"}, {"date_to": "2019-09-01"}]
+    point = {"coordinates": [8.389, 46.608]}
+    features = [{"geometry": point, "properties": SURVEY | each} for each in [{}, *others]]
+    (www / "map.html").write_text(f"const GEOJSON = {json.dumps({'features': features})};\n")
+    files = dict.fromkeys(SCENES, "swiss/rhone") | {"map.html": "gps"}
+    rows = [f"{key},{name},1,{hash_file(www / name)}" for name, key in files.items()]
+    (www / "list.csv").write_text("\n".join(["set,path,size,sha256", *rows]))
+    monkeypatch.setattr(originals, "REGISTRY", www / "list.csv")
+    monkeypatch.setitem(swiss.CROPS, "rhone", CROP)
+    monkeypatch.setenv("GDIV_DATA", str(tmp_path / "own"))
+    monkeypatch.chdir(tmp_path)
+    return serve(www)
+
+
+def test_the_sample_is_a_stack_with_stakes_and_credit(host, tmp_path):
+    assert main(SAMPLE) == 0
+    with rasterio.open("rhone/2016-09-09.tif") as file:
+        np.testing.assert_array_equal(file.read(), PIXELS)
+        assert (file.crs, file.transform) == ("EPSG:32632", CROP.transform)
+    assert gdiv.open_stack("rhone").orbit.values.tolist() == [108, 65]
+    (survey,) = pd.read_csv("rhone/stakes.csv").itertuples()
+    assert (survey.name, survey.speed) == ("S05", pytest.approx(50, abs=0.05))
+    assert survey.vx == pytest.approx(29.2, abs=0.1), "the axes of UTM are turned by 1.1 degrees"
+    note = (tmp_path / "rhone/NOTE.md").read_text()
+    assert all(word in note for word in ("Copernicus", "GLAMOS", "non-commercial"))
+    host.requested.clear()
+    assert main(SAMPLE) == main([*SAMPLE, "elsewhere"]) == 0
+    assert not host.requested
+
+
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [("offline", "network"), ("cut", "network"), ("absent", "404"), ("changed", "checksum")],
+)
+def test_a_failed_download_leaves_one_error_and_no_partial_file(
+    host, tmp_path, capsys, fault, words
+):
+    host.is_cut = fault == "cut"
+    if fault == "offline":
+        host.shutdown()
+        host.server_close()
+    elif fault == "absent":
+        (tmp_path / "www" / SCENES[1]).unlink()
+    elif fault == "changed":
+        (tmp_path / "www" / SCENES[1]).write_text("the page of a hotel's network")
+    assert main(SAMPLE) == 1
+    (message,) = [line for line in capsys.readouterr().err.splitlines() if "gdiv: " in line]
+    assert words in message
+    assert not (tmp_path / "rhone").exists()
+    assert {path.name for path in (tmp_path / "cache").rglob("*") if path.is_file()} <= {SCENES[0]}
+
+
+def test_the_scenes_are_kept_without_the_surveys_which_a_repeat_adds(host, tmp_path):
+    page = (tmp_path / "www/map.html").rename(tmp_path / "aside")
+    with pytest.warns(UserWarning, match="surveys are missing"):
+        assert main(SAMPLE) == 0
+    assert gdiv.open_stack("rhone").sizes["scene"] == 2
+    page.rename(tmp_path / "www/map.html")
+    assert main(SAMPLE) == 0
+    assert (tmp_path / "rhone/stakes.csv").exists()
+
+
+def test_no_file_of_the_user_is_replaced(host, tmp_path, capsys):
+    assert main(SAMPLE) == 0
+    (outline := tmp_path / "rhone/outline.geojson").write_text("mine")
+    assert main(SAMPLE) == 1
+    assert outline.read_text() == "mine"
+    assert main(["sample", "--real", "rhine"]) == 1
+    assert "choose from: rhone, zmutt" in capsys.readouterr().err
+
+
+def test_a_set_comes_from_the_users_folder_or_else_from_the_host(host, tmp_path):
+    assert sets.find_set("swiss/rhone") is None
+    (own := tmp_path / "own/swiss/rhone").mkdir(parents=True)
+    assert sets.fetch_stack("rhone") == own
+    assert not host.requested
+    together = sets.fetch_together("swiss/rhone", sets.RHONE_GPS)
+    assert (together / "swiss/rhone/scenes.csv").exists()
+    assert together / sets.RHONE_GPS == sets.find_set(sets.RHONE_GPS)
+
+
+@pytest.mark.parametrize(
+    ("required", "name", "outcome"),
+    [
+        ("", "swiss/rhone", pytest.skip),
+        ("public", "swiss/rhone", pytest.fail),
+        ("public", "stac-items", pytest.skip),
+        ("all", "stac-items", pytest.fail),
+    ],
+)
+def test_missing_data_fail_where_they_are_required(host, monkeypatch, required, name, outcome):
+    monkeypatch.setenv(REQUIRED, required)
+    with pytest.raises((pytest.skip.Exception, pytest.fail.Exception)) as raised:
+        need_set(name)
+    assert raised.type is outcome.Exception
+
+
+def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "archive")
+    real = runpy.run_path(ROOT / "archive" / "real.py")
+    assert main(SAMPLE) == 0
+    file = real["describe_scenes"](tmp_path / "rhone", tmp_path / "items")
+    study = gdiv.open_study("rhone", "smoke", f"{real['SOURCE']}@{file}", tmp_path / "run")
+    items = gdiv.find_items(study.source, study.glacier, [2015, 2016])
+    files = list_files(items, study.source).query("band == 'nir'").to_dict("records")
+    numbers = read_numbers(files, grid_of_items(items, "nir", study.glacier))[0].compute()
+    np.testing.assert_array_equal(numbers[numbers > 0], PIXELS[2].ravel())
+    assert study.stakes().name.tolist() == ["S05"]
+
+
+def test_make_real_passes_the_parameters_of_the_chosen_notebooks(tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "archive")
+    monkeypatch.chdir(tmp_path)
+    calls = []
+    monkeypatch.setattr("gdiv.command.main", calls.append)
+    real = runpy.run_path(ROOT / "archive" / "real.py")
+    with pytest.raises(SystemExit, match="no notebook '99'"):
+        real["main"](["--only", "99"])
+    assert not calls, "nothing is downloaded"
+    (real["SCENES"] / "sentinel-2-l1c").mkdir(parents=True)
+    real["main"](["--only", "3,4"])
+    assert "all_years=true" in calls[-1] and "second=zmutt" not in calls[-1]
+
+
+def test_make_live_names_an_original_that_has_changed(host, tmp_path):
+    (tmp_path / "www/map.html").write_text("moved")
+    rows = runpy.run_path(ROOT / "archive" / "live.py")["visit_originals"]()
+    assert {row["glacier"]: row["right"] for row in rows} == {"swiss/rhone": True, "gps": False}
+
+
+def test_cells_of_the_other_map_lie_wholly_on_the_ice(host, tmp_path):
+    axes = {"y": 5162070.0 - 100 * np.arange(6), "x": 452930.0 + 100 * np.arange(7)}
+    one = xr.DataArray(np.ones((6, 7)), axes)
+    layers = {"millan_vx": 30 * one, "millan_vy": -40 * one, "topo": 2600 * one}
+    xr.Dataset(layers, attrs={"pyproj_srs": swiss.CRS}).to_netcdf(tmp_path / "grid.nc")
+    cells = millan.read_cells(tmp_path / "grid.nc", sets.fetch_stack("rhone") / "outline.geojson")
+    assert sorted(set(cells.y)) == [5161670, 5161770, 5161870]
+    assert set(zip(cells.vx, cells.vy, strict=True)) == {(30, -40)}
+
+
+@pytest.mark.parametrize(
+    ("asked", "status"), [(["7", "60"], 0), (["1"] * 6, 1)], ids=["for a while", "for good"]
+)
+def test_a_busy_host_gets_the_pauses_that_it_asks_for(host, monkeypatch, asked, status):
+    slept = []
+    monkeypatch.setattr("urllib3.util.retry.time.sleep", slept.append)
+    host.pauses = list(asked)
+    assert main(SAMPLE) == status
+    assert slept == list(map(int, asked[:5]))
