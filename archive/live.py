@@ -21,7 +21,7 @@ import psutil
 import xarray as xr
 
 import gdiv
-from gdiv.base.files import redacted
+from gdiv.base.errors import redacted
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.checks.other_map import fetch_mosaic
 from gdiv.checks.real_data.originals import read_registry

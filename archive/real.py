@@ -14,7 +14,7 @@ from scenes import write_real_scenes
 import gdiv
 from gdiv import command
 from gdiv.base.errors import FixableError
-from gdiv.base.files import replacing, write_json
+from gdiv.base.safe_writing import replacing, write_json
 from gdiv.checks.real_data.real_sample import NOTE, STAKES
 from gdiv.study.runner.run import notebooks
 

@@ -26,7 +26,8 @@ from servers import Archive, Traffic, print_traffic, run_servers
 
 from gdiv import annual_velocity, load_catalog, open_study
 from gdiv.base.errors import FixableError
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 from gdiv.checks.real_data import gps
 from gdiv.checks.real_data.originals import DataError
 from gdiv.checks.real_data.sets import RHONE_GPS, STACKS, fetch_together, find_set

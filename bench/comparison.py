@@ -18,7 +18,7 @@ from method_rows import open_glacier
 from method_versions import ROOT
 from site_scores import CROPS, read_cells, read_sites, score_cells, score_sites
 
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 from gdiv.checks.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, SILVRETTA_GPS
 from gdiv.twin.tongues import Tongue
 

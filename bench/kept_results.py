@@ -10,7 +10,8 @@ import xarray as xr
 from code_identity import digest, hash_values
 from method_versions import ROOT, identify_methods
 
-from gdiv.base.files import read_record, replacing, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import replacing, write_json
 
 __all__ = ["Rows", "identify", "kept_map"]
 

@@ -27,8 +27,9 @@ from threadpoolctl import threadpool_limits
 
 import gdiv
 from gdiv import paper
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
 from gdiv.base.installation import versions
+from gdiv.base.safe_writing import write_json
 from gdiv.catalog import Chain
 from gdiv.checks.stakes import score_stakes
 from gdiv.raft.pair_samples import cut_tiles

@@ -13,7 +13,7 @@ from typing import Any
 
 from pictures import PUBLISHED
 
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 
 __all__ = ["main", "measure"]
 

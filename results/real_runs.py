@@ -8,7 +8,7 @@ import papermill
 from pictures import PUBLISHED, reduce_colours
 from PIL import Image
 
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 from gdiv.study.claims import read_claims
 
 __all__ = ["STUDY", "TUTORIAL", "WORK", "main"]

@@ -18,7 +18,8 @@ from recipe_inputs import identify_inputs, identify_outputs
 from recipes import RECIPES, Recipe
 from small_cases import OTHER, find_faults, is_exact
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 
 __all__ = ["RECORD", "describe_state", "find_changes", "main", "make"]
 

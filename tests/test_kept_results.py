@@ -7,7 +7,8 @@ import pytest
 import xarray as xr
 from places import ROOT
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 
 sys.path.insert(0, str(ROOT / "bench"))
 import code_identity

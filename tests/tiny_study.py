@@ -13,7 +13,7 @@ import yaml
 from rasters import write_geotiff
 
 import gdiv
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.study import story

@@ -3,9 +3,9 @@ name: conda and Binder
 on:
   push:
     branches: [main]
-    paths: [pyproject.toml, constraints.txt, environment.yml, "binder/**", gdiv/base/files.py, .github/workflows/binder.yml]
+    paths: [pyproject.toml, constraints.txt, environment.yml, "binder/**", gdiv/base/safe_writing.py, .github/workflows/binder.yml]
   pull_request:
-    paths: [pyproject.toml, constraints.txt, environment.yml, "binder/**", gdiv/base/files.py, .github/workflows/binder.yml]
+    paths: [pyproject.toml, constraints.txt, environment.yml, "binder/**", gdiv/base/safe_writing.py, .github/workflows/binder.yml]
   schedule:
     - cron: "0 4 * * 1"
   workflow_dispatch:

@@ -1,11 +1,20 @@
 """Errors that the user can fix, such as a missing package or too large an input."""
 
+import re
+import socket
+import textwrap
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from importlib.util import find_spec
+from pathlib import Path
 
 #: Number of things that a message names.
 MAX_LISTED = 10
+#: Maximum length of an error message, characters.
+MESSAGE_LENGTH = 100
+#: User, password and query string of a URL, which may be secrets.
+USER_INFO = re.compile(r"(?<=://)[^/\s'\"<>?#]*@")
+QUERY = re.compile(r"(?<![\w/])(\w[\w+.-]*://[^\s'\"<>?]*)\?[^\s'\"<>)\]]*")
 #: Largest count of each kind, well above real use (docs/inputs.md), and the remedy beyond it.
 LIMITS = {
     # Eight tiles of Sentinel-2.
@@ -44,6 +53,10 @@ class UnreachableError(SceneError):
 
 class StudyError(FixableError, RuntimeError):
     """An unusable or incomplete workspace; the message states the problem and the fix."""
+
+
+class ForeignFileError(FixableError, FileExistsError):
+    """A result would replace a file that gdiv did not make."""
 
 
 class MissingPackageError(FixableError, ModuleNotFoundError):
@@ -111,3 +124,31 @@ def check_limit(kind: str, count: int, name: str) -> None:
     limit, remedy = LIMITS[kind]
     if count > limit:
         raise LimitError(f"{name} has {count:,} {kind}, above the limit of {limit:,}; {remedy}")
+
+
+def redacted(text: str) -> str:
+    """Take user names, passwords and queries out of the URLs in a text."""
+    return QUERY.sub(r"\1", USER_INFO.sub("", text))
+
+
+def short_message(error: BaseException) -> str:
+    """Shorten an error to whole words without links, which may hold a signature or a name."""
+    text = re.sub(r"\S*/\S*", "its file", _find_network_fault(error) or str(error))
+    return f"{type(error).__name__}: {textwrap.shorten(text, MESSAGE_LENGTH, placeholder=' ...')}"
+
+
+def _find_network_fault(error: BaseException | None) -> str:
+    """Find the words of the system, which libraries of HTTP wrap in several lines of their own."""
+    while error:
+        if isinstance(error, socket.gaierror | ConnectionError) and error.strerror:
+            return f"no connection ({error.strerror})"
+        error = error.__cause__ or error.__context__
+    return ""
+
+
+def not_writable(folder: Path, error: OSError, option: str = "--workspace") -> StudyError:
+    """Error for a folder without write permission; `option` names the folder in the command."""
+    return StudyError(
+        f"cannot write to {folder} ({error.strerror or error}); "
+        f"choose a writable folder: {option} DIR"
+    )

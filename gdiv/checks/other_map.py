@@ -11,8 +11,7 @@ import rasterio
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import InputError
-from gdiv.base.files import redacted, short_message
+from gdiv.base.errors import InputError, redacted, short_message
 from gdiv.catalog.models import ItsLive
 from gdiv.maps.field import Field
 from gdiv.maps.headline import format_value

@@ -5,8 +5,7 @@ from pathlib import Path
 
 import xarray as xr
 
-from gdiv.base.errors import StudyError
-from gdiv.base.files import not_writable, short_message
+from gdiv.base.errors import StudyError, not_writable, short_message
 from gdiv.maps.targets import TARGETS
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from gdiv.base.files import redacted
+from gdiv.base.errors import redacted
 
 
 @contextmanager

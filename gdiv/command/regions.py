@@ -10,8 +10,9 @@ import yaml
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.escaping import write_csv
-from gdiv.base.files import read_text, remove_parts, replacing
+from gdiv.base.files import read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.safe_writing import remove_parts, replacing
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.catalog.glacier import MONTH_DAY
 from gdiv.study.region.plan import (

@@ -7,9 +7,10 @@ from pathlib import Path
 from textwrap import fill
 
 from gdiv.base.errors import MissingPackageError, StudyError, listed, require_installed
-from gdiv.base.files import hash_parts, locked
+from gdiv.base.files import hash_parts
 from gdiv.base.formats import FORMAT_KEY
 from gdiv.base.installation import checkout
+from gdiv.base.safe_writing import locked
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.folder import Folder

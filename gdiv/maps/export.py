@@ -23,9 +23,10 @@ from pystac.extensions.file import FileExtension
 from pystac.extensions.projection import ProjectionExtension
 from rasterio.io import MemoryFile
 
-from gdiv.base.files import ZARR_ROOT, hash_file, replacing, under_ascii_name, write_json
+from gdiv.base.files import ZARR_ROOT, hash_file
 from gdiv.base.formats import FORMAT_KEY, format_of
 from gdiv.base.installation import __version__
+from gdiv.base.safe_writing import replacing, under_ascii_name, write_json
 from gdiv.maps.periods import format_period, own_periods, period_attributes, with_own_period
 from gdiv.maps.products import CHANGE_LAYERS, FILL, MARKING_LAYERS, encode_as_cf
 from gdiv.scenes.grid import box_polygon, require_crs

@@ -8,8 +8,7 @@ import numpy as np
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import listed
-from gdiv.base.files import redacted
+from gdiv.base.errors import listed, redacted
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.quantities import THICKNESS, THICKNESS_ERROR, convert_map, read_map
 from gdiv.pixels.arrays import Image

@@ -15,8 +15,8 @@ import numpy as np
 import xarray as xr
 import zarr
 
-from gdiv.base.files import replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.safe_writing import replacing
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.products import encode_as_cf
 from gdiv.pixels.arrays import Mask, Series

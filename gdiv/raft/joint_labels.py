@@ -11,8 +11,8 @@ from typing import Any
 import numpy as np
 import xarray as xr
 
-from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
+from gdiv.base.safe_writing import replacing
 from gdiv.maps.export import require_replaceable
 from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Flow, Image, Mask

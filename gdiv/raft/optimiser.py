@@ -10,8 +10,8 @@ import torch
 from safetensors import safe_open
 from safetensors.torch import load
 
-from gdiv.base.files import free_name
 from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.safe_writing import free_name
 from gdiv.raft.weights import write_tensors
 
 #: Momentum of Muon.

@@ -14,9 +14,9 @@ from safetensors import safe_open
 from safetensors.torch import save
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import replacing
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.home import expanding_home
+from gdiv.base.safe_writing import replacing
 from gdiv.raft.device import torch_in_float32
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig

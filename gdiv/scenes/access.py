@@ -22,8 +22,14 @@ from odc.geo.geobox import GeoBox
 from rasterio.enums import MaskFlags
 from rasterio.env import get_gdal_config
 
-from gdiv.base.errors import InputError, SceneError, UnreachableError, requires
-from gdiv.base.files import redacted, short_message
+from gdiv.base.errors import (
+    InputError,
+    SceneError,
+    UnreachableError,
+    redacted,
+    requires,
+    short_message,
+)
 from gdiv.catalog import Bucket, load_catalog
 from gdiv.pixels.arrays import Image
 from gdiv.scenes import downloads

@@ -20,8 +20,9 @@ from gdiv.base.errors import (
     UnreachableError,
     check_limit,
     counted,
+    redacted,
+    short_message,
 )
-from gdiv.base.files import redacted, short_message
 from gdiv.catalog import Glacier, Source, load_catalog
 from gdiv.scenes import downloads
 from gdiv.scenes.grid import box_polygon, grid_crs

@@ -24,8 +24,10 @@ from requests.adapters import HTTPAdapter
 from tqdm import TqdmWarning, tqdm
 from urllib3 import Retry
 
-from gdiv.base.files import cache_folder, redacted, replacing, short_message
+from gdiv.base.errors import redacted, short_message
+from gdiv.base.files import cache_folder
 from gdiv.base.installation import __version__
+from gdiv.base.safe_writing import replacing
 
 with warnings.catch_warnings(action="ignore", category=TqdmWarning):  # a notebook without widgets
     import pooch

@@ -7,8 +7,7 @@ from typing import Any
 import numpy as np
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import InputError
-from gdiv.base.files import redacted
+from gdiv.base.errors import InputError, redacted
 from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.access import sign_link

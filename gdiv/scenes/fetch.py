@@ -24,8 +24,9 @@ from numcodecs import Blosc
 from odc.geo.geobox import GeoBox
 from rasterio.io import DatasetReader
 
-from gdiv.base.errors import FixableError
-from gdiv.base.files import cache_folder, replacing, short_message
+from gdiv.base.errors import FixableError, short_message
+from gdiv.base.files import cache_folder
+from gdiv.base.safe_writing import replacing
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.windows import Window, shape_of
 from gdiv.scenes.access import (

@@ -11,8 +11,7 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from gdiv.base.errors import InputError, check_limit, counted
-from gdiv.base.files import short_message
+from gdiv.base.errors import InputError, check_limit, counted, short_message
 from gdiv.scenes.bands import (
     BY_NUMBER,
     CHOOSE_BAND,

@@ -13,7 +13,8 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError, counted
-from gdiv.base.files import free_name, read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import free_name, write_json
 from gdiv.scenes.bands import FIRST_BAND, GUESSED
 from gdiv.scenes.companions import COMPANION_NAMES, find_companions
 from gdiv.scenes.elevation import TERRAIN_FILE

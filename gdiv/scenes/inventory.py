@@ -11,8 +11,7 @@ from typing import TypeAlias
 
 import geopandas as gpd
 
-from gdiv.base.errors import InputError
-from gdiv.base.files import redacted
+from gdiv.base.errors import InputError, redacted
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.scenes import rgi
 from gdiv.scenes.companions import VECTOR_SUFFIXES

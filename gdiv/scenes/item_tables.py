@@ -16,8 +16,7 @@ import numpy as np
 import pandas as pd
 from pydantic import ValidationError
 
-from gdiv.base.errors import InputError
-from gdiv.base.files import redacted
+from gdiv.base.errors import InputError, redacted
 from gdiv.catalog import Glacier, Source
 from gdiv.catalog.models import LOOPBACK
 from gdiv.scenes.access import find_bucket

@@ -14,8 +14,7 @@ import pandas as pd
 import requests
 import shapely
 
-from gdiv.base.errors import MAX_LISTED, counted
-from gdiv.base.files import redacted
+from gdiv.base.errors import MAX_LISTED, counted, redacted
 from gdiv.catalog import Inventory, load_catalog
 from gdiv.scenes import rgi
 from gdiv.scenes.downloads import (

@@ -16,8 +16,7 @@ import pandas as pd
 import shapely
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit
-from gdiv.base.files import redacted
+from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit, redacted
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
 from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.downloads import fetch_file, refuse_password

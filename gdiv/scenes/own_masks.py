@@ -16,8 +16,7 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 from rasterio.enums import Resampling
 
-from gdiv.base.errors import InputError, listed
-from gdiv.base.files import redacted
+from gdiv.base.errors import InputError, listed, redacted
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.axes import place, with_yx
 from gdiv.scenes.elevation import open_elevation, to_elevation

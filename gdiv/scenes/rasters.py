@@ -21,8 +21,7 @@ from rasterio.enums import ColorInterp
 from rasterio.errors import NotGeoreferencedWarning, RasterioIOError
 from rasterio.io import DatasetReader
 
-from gdiv.base.errors import InputError, check_limit
-from gdiv.base.files import short_message
+from gdiv.base.errors import InputError, check_limit, short_message
 from gdiv.base.formats import FORMAT_KEY
 from gdiv.pixels.windows import Window, shape_of
 from gdiv.scenes.axes import find_time, parse_times, place

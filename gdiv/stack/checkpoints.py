@@ -20,7 +20,8 @@ import numba
 import numpy as np
 import scipy
 
-from gdiv.base.files import hash_file, hash_parts, replacing
+from gdiv.base.files import hash_file, hash_parts
+from gdiv.base.safe_writing import replacing
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import ICE, Cells
 from gdiv.stack.assessment import Assessment

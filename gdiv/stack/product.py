@@ -12,10 +12,10 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError
-from gdiv.base.files import replacing
 from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
+from gdiv.base.safe_writing import replacing
 from gdiv.maps.export import require_replaceable
 from gdiv.maps.periods import (
     PART_OF_YEAR,

@@ -10,7 +10,8 @@ from typing import NamedTuple, TypeAlias, TypedDict
 import yaml
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 from gdiv.study.stored.run_record import CLAIMS, write_shared
 
 #: Environment variable with the file that takes the claims of a notebook until it has succeeded.

@@ -16,8 +16,8 @@ import pandas as pd
 import xarray as xr
 
 import gdiv
-from gdiv.base.files import remove
 from gdiv.base.parallel import load_in_task
+from gdiv.base.safe_writing import remove
 from gdiv.figures.report.excerpt import clearest_summers
 from gdiv.maps import tiled
 from gdiv.maps.export import STORE

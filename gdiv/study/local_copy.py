@@ -10,7 +10,8 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.escaping import escape_file_name
-from gdiv.base.files import hash_parts, replacing, write_json
+from gdiv.base.files import hash_parts
+from gdiv.base.safe_writing import replacing, write_json
 from gdiv.catalog import Source
 from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.cube import read_tiles

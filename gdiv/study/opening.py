@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from gdiv.base.files import read_record, redacted
+from gdiv.base.errors import redacted
+from gdiv.base.files import read_record
 from gdiv.base.home import expanding_home
 from gdiv.catalog import CatalogError, Glacier, Profile, Source, load_catalog
 from gdiv.scenes.item_files import adapt_to_items

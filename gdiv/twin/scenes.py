@@ -17,8 +17,9 @@ import numpy as np
 from dask.delayed import delayed
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
 from gdiv.base.parallel import run_tasks
+from gdiv.base.safe_writing import write_json
 from gdiv.catalog import Glacier
 from gdiv.twin.acquisitions import (
     SHIFT_KEY,

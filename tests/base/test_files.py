@@ -8,8 +8,9 @@ import socket
 import pytest
 import requests
 
-from gdiv.base import files
-from gdiv.base.files import file_sizes, read_text, replacing, short_message, write_json
+from gdiv.base.errors import redacted, short_message
+from gdiv.base.files import file_sizes, read_text
+from gdiv.base.safe_writing import replacing, write_json
 from gdiv.checks.stakes import read_stakes
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.outlines import read_outline
@@ -86,7 +87,7 @@ def test_short_messages_are_one_line_without_links():
     ],
 )
 def test_secrets_are_removed_from_links(text, expected):
-    assert files.redacted(text) == expected
+    assert redacted(text) == expected
 
 
 @pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="Windows has no such pipes")
@@ -94,7 +95,7 @@ def test_a_pipe_is_not_a_file(tmp_path):
     """Reading it would block forever."""
     os.mkfifo(tmp_path / "items.json")
     with pytest.raises(OSError, match="not a regular file"):
-        files.read_text(tmp_path / "items.json")
+        read_text(tmp_path / "items.json")
 
 
 def test_sizes_are_summed_over_the_files_of_a_store(tmp_path):

@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 from gdiv.study.stored.results import measure_size
 
 

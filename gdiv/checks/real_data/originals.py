@@ -10,8 +10,8 @@ from requests.adapters import HTTPAdapter
 from tqdm import tqdm
 from urllib3 import Retry
 
-from gdiv.base.errors import FixableError
-from gdiv.base.files import cache_folder, read_text, redacted
+from gdiv.base.errors import FixableError, redacted
+from gdiv.base.files import cache_folder, read_text
 from gdiv.scenes.fetch import ADVICE, CacheError
 
 REGISTRY = Path(__file__).with_name("originals.csv")

@@ -5,7 +5,7 @@ import shutil
 import warnings
 from pathlib import Path
 
-from gdiv.base.files import remove_parts, replacing
+from gdiv.base.safe_writing import remove_parts, replacing
 from gdiv.checks.real_data import gps, swiss
 from gdiv.checks.real_data.originals import DataError, download
 from gdiv.checks.real_data.sets import STACKS, make_set

@@ -10,9 +10,10 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from gdiv.base.files import cache_folder, hash_parts, replacing
+from gdiv.base.files import cache_folder, hash_parts
 from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
+from gdiv.base.safe_writing import replacing
 from gdiv.checks.real_data import aletsch, gps, millan, swiss
 from gdiv.checks.real_data.originals import DataError, download, read_registry
 

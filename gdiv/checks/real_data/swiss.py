@@ -15,7 +15,7 @@ import rasterio
 from rasterio.features import shapes
 from rasterio.warp import transform_geom
 
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 
 CRS = "EPSG:32632"
 #: Side of a pixel, m.

@@ -6,7 +6,7 @@ import geopandas as gpd
 import xarray as xr
 
 from gdiv.base.escaping import write_csv
-from gdiv.base.files import replacing
+from gdiv.base.safe_writing import replacing
 from gdiv.figures.report import CENTRELINE, PICTURES, PROFILE, REPORT
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.context import Context

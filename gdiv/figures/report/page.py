@@ -7,7 +7,7 @@ from pathlib import Path
 from string import Template
 from typing import Any
 
-from gdiv.base.files import replacing
+from gdiv.base.safe_writing import replacing
 from gdiv.figures.report import sections
 from gdiv.figures.report.animation import show_motion
 from gdiv.figures.report.contents import Contents

@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 
 from gdiv.base.escaping import escape_figure
-from gdiv.base.files import replacing
 from gdiv.base.parallel import return_freed_memory
+from gdiv.base.safe_writing import replacing
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.stac_items import NOTICE
 from gdiv.study.bases.claims import StudyClaims

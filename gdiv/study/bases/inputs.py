@@ -14,8 +14,9 @@ import shapely
 from odc.geo.geobox import GeoBox
 from tqdm import tqdm
 
-from gdiv.base.errors import InputError, SceneError, StudyError, counted
-from gdiv.base.files import read_text, redacted, swap
+from gdiv.base.errors import InputError, SceneError, StudyError, counted, redacted
+from gdiv.base.files import read_text
+from gdiv.base.safe_writing import swap
 from gdiv.catalog import Source, built_in_catalog
 from gdiv.checks.sites import Selection, select_stakes
 from gdiv.checks.stakes import read_stakes

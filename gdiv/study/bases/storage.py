@@ -12,8 +12,9 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_file_name
-from gdiv.base.files import Location, file_sizes, read_record, remove, write_json
+from gdiv.base.files import Location, file_sizes, read_record
 from gdiv.base.installation import __version__, code_hash, versions
+from gdiv.base.safe_writing import remove, write_json
 from gdiv.catalog import Services, load_catalog, services_of
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.grid import crs_name

@@ -7,7 +7,8 @@ import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
-from gdiv.base.files import hash_file, read_record, remove
+from gdiv.base.files import hash_file, read_record
+from gdiv.base.safe_writing import remove
 from gdiv.figures.report.atlas import MAX_CELLS, write_atlas_page
 from gdiv.maps.export import STORE
 from gdiv.study.region.mosaic import Lattice, lattice_of, open_mean, write_mosaic

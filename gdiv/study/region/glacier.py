@@ -9,7 +9,8 @@ from typing import Any
 import xarray as xr
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import locked, read_record, remove_parts, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import locked, remove_parts, write_json
 from gdiv.maps.export import write_shapes
 from gdiv.maps.field import Field
 from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within

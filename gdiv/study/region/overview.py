@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
 from gdiv.base.escaping import escape_figure, write_csv
-from gdiv.base.files import replacing, write_json
+from gdiv.base.safe_writing import replacing, write_json
 from gdiv.figures.panels import QUANTITY, SPEED, styled
 from gdiv.maps.export import write_shapes
 from gdiv.scenes.grid import box_polygon

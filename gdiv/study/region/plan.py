@@ -11,7 +11,7 @@ import shapely
 from pydantic import ValidationError
 
 from gdiv.base.errors import InputError, StudyError, counted, listed
-from gdiv.base.files import remove_parts
+from gdiv.base.safe_writing import remove_parts
 from gdiv.catalog import Glacier, Profile, load_catalog
 from gdiv.maps.export import write_shapes
 from gdiv.scenes.by_place import find_climate

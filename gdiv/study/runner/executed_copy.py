@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Any
 
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.parameters import merge_parameters
 

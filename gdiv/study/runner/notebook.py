@@ -8,7 +8,8 @@ from typing import Any, NamedTuple
 
 from gdiv.base.errors import listed
 from gdiv.base.escaping import escape_markdown
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 from gdiv.scenes.stac_items import NOTICE
 from gdiv.study.bases.storage import INTACT
 from gdiv.study.claims import OWN_CLAIMS, Claims, change_claims, read_claims

@@ -13,7 +13,8 @@ import pandas as pd
 import shapely
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import locked, read_record, remove
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import locked, remove
 from gdiv.catalog import CatalogError, load_catalog
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.grid import box_polygon

@@ -10,10 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from gdiv.base.errors import StudyError, require_installed
-from gdiv.base.files import locked, read_record
+from gdiv.base.files import read_record
 from gdiv.base.home import expanding_home
 from gdiv.base.installation import shipped_path
 from gdiv.base.parallel import count_cores, return_freed_memory
+from gdiv.base.safe_writing import locked
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
 from gdiv.study.costs import estimate_size
 from gdiv.study.footprint import estimate_trainings, require_memory

@@ -4,7 +4,8 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
-from gdiv.base.files import LOCK, PART, list_files, remove
+from gdiv.base.files import list_files
+from gdiv.base.safe_writing import LOCK, PART, remove
 from gdiv.study.stored import lineage
 from gdiv.study.stored.download import ASIDE, list_downloaded
 from gdiv.study.stored.results import (

@@ -11,7 +11,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-from gdiv.base.files import hash_file, hash_parts, read_record, write_json
+from gdiv.base.files import hash_file, hash_parts, read_record
+from gdiv.base.safe_writing import write_json
 
 #: Bytes from which a hash is noted; a smaller file is hashed in about a millisecond.
 LARGE = 2**19

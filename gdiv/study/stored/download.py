@@ -7,7 +7,8 @@ From then on, a command that is killed is completed by the next one.
 from pathlib import Path
 from typing import Any
 
-from gdiv.base.files import hash_file, read_record, remove, rename, write_json
+from gdiv.base.files import hash_file, read_record
+from gdiv.base.safe_writing import remove, rename, write_json
 from gdiv.study.stored.contents import hash_once
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.run_record import DESCRIPTION, ITEMS

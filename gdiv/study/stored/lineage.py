@@ -15,15 +15,9 @@ from pathlib import Path
 from typing import Any, Protocol
 
 from gdiv.base.errors import StudyError, listed
-from gdiv.base.files import (
-    Location,
-    hash_file,
-    hash_parts,
-    locked,
-    read_record,
-    write_json,
-)
+from gdiv.base.files import Location, hash_file, hash_parts, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, STATED_CHAIN
+from gdiv.base.safe_writing import locked, write_json
 from gdiv.study.stored.results import METADATA, find_result, list_own_files
 from gdiv.study.stored.run_record import RECIPE, note_request, read_run, write_run
 from gdiv.study.stored.uses import select_inputs, select_results

@@ -20,8 +20,8 @@ from dask.base import tokenize
 
 from gdiv.base.errors import StudyError, listed
 from gdiv.base.escaping import escape_file_name, write_csv
-from gdiv.base.files import locked, remove, remove_parts, replacing, write_json
 from gdiv.base.formats import FORMAT_KEY, format_of
+from gdiv.base.safe_writing import locked, remove, remove_parts, replacing, write_json
 from gdiv.figures.report import COMPANIONS, REPORT as REPORT
 from gdiv.figures.report.context import Context as Context
 from gdiv.maps.export import PRODUCT_FILES, write_product, write_zarr

@@ -9,16 +9,8 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any
 
-from gdiv.base.files import (
-    Location,
-    free_name,
-    list_files,
-    publish,
-    read_record,
-    remove,
-    replacing,
-    write_json,
-)
+from gdiv.base.files import Location, list_files, read_record
+from gdiv.base.safe_writing import free_name, publish, remove, replacing, write_json
 from gdiv.study.stored.results import locate, measure_size
 from gdiv.study.stored.run_record import (
     CLAIMS,

@@ -21,16 +21,9 @@ import pandas as pd
 import rasterio
 import xarray as xr
 
-from gdiv.base.errors import StudyError
-from gdiv.base.files import (
-    ZARR_ROOT,
-    Location,
-    hash_file,
-    hash_parts,
-    list_files,
-    locked,
-    short_message,
-)
+from gdiv.base.errors import StudyError, short_message
+from gdiv.base.files import ZARR_ROOT, Location, hash_file, hash_parts, list_files
+from gdiv.base.safe_writing import locked
 from gdiv.study.stored.contents import forget_hashes, hash_once
 from gdiv.study.stored.run_record import (
     STORAGE,

@@ -22,17 +22,10 @@ import pandas as pd
 import pyproj
 import xarray as xr
 
-from gdiv.base.errors import MissingPackageError, StudyError, requires
-from gdiv.base.files import (
-    ZARR_ROOT,
-    Location,
-    hash_parts,
-    read_record,
-    remove,
-    short_message,
-    write_json,
-)
+from gdiv.base.errors import MissingPackageError, StudyError, requires, short_message
+from gdiv.base.files import ZARR_ROOT, Location, hash_parts, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
+from gdiv.base.safe_writing import remove, write_json
 from gdiv.catalog import Glacier
 from gdiv.maps.products import speed
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING

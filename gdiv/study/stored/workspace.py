@@ -17,9 +17,9 @@ from typing import Literal, TypeAlias
 import xarray as xr
 from dask.utils import format_bytes
 
-from gdiv.base.errors import StudyError
+from gdiv.base.errors import StudyError, not_writable
 from gdiv.base.escaping import escape_file_name
-from gdiv.base.files import Location, file_sizes, hash_parts, not_writable
+from gdiv.base.files import Location, file_sizes, hash_parts
 from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
 from gdiv.catalog import load_catalog

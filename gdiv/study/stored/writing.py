@@ -30,19 +30,9 @@ from dask.highlevelgraph import HighLevelGraph
 from tqdm import tqdm
 from zarr.codecs import BloscCodec, Crc32cCodec
 
-from gdiv.base.errors import UnreachableError, requires
+from gdiv.base.errors import UnreachableError, redacted, requires, short_message
 from gdiv.base.escaping import read_csv, write_csv
-from gdiv.base.files import (
-    ZARR_ROOT,
-    Location,
-    publish,
-    read_record,
-    redacted,
-    remove,
-    replacing,
-    short_message,
-    write_json,
-)
+from gdiv.base.files import ZARR_ROOT, Location, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import code_hash
 from gdiv.base.parallel import (
@@ -54,6 +44,7 @@ from gdiv.base.parallel import (
     showing_progress,
     single_blas_thread,
 )
+from gdiv.base.safe_writing import publish, remove, replacing, write_json
 from gdiv.maps.export import write_shapes
 from gdiv.scenes.archive_stack import describe_loss
 from gdiv.scenes.grid import with_crs

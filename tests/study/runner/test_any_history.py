@@ -16,7 +16,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_stat
 from tiny_study import INPUTS, MADE_OF, NUMBERS, TinyStudy, read_text_of
 
 import gdiv
-from gdiv.base import files
+from gdiv.base import safe_writing
 from gdiv.base.errors import StudyError
 from gdiv.study.stored.results import find_result
 
@@ -102,7 +102,7 @@ class History(RuleBasedStateMachine):
     def interrupt_a_rerun(self, name, writes, is_by_hand):
         """Stop before any one of the renamings by which files get their content."""
         self.change_an_input(name, "")
-        self.completed, calls, rename = None, itertools.count(), files.rename
+        self.completed, calls, rename = None, itertools.count(), safe_writing.rename
 
         def rename_or_stop(*paths):
             if next(calls) == writes:
@@ -110,7 +110,7 @@ class History(RuleBasedStateMachine):
             rename(*paths)
 
         whole = self.read_stored()
-        with mock.patch.object(files, "rename", rename_or_stop), suppress(KeyboardInterrupt):
+        with mock.patch.object(safe_writing, "rename", rename_or_stop), suppress(KeyboardInterrupt):
             for number in NUMBERS if is_by_hand else [""]:
                 (self.tiny.by_hand if is_by_hand else self.tiny.run)(number)
         contents = self.read_files()

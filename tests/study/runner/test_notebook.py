@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 from damage import flip_bit
 
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 from gdiv.study.runner import notebook as module

@@ -13,8 +13,9 @@ import pytest
 import xarray as xr
 from llvmlite import binding
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
 from gdiv.base.installation import versions
+from gdiv.base.safe_writing import write_json
 from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
 from gdiv.study.runner.freshness import VERSIONS, recipe_hash

@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from gdiv.base.errors import SceneError, StudyError
-from gdiv.base.files import write_json
+from gdiv.base.safe_writing import write_json
 from gdiv.study.runner.parameters import convert_parameter
 from gdiv.study.stored.failed_reads import find_unread
 from gdiv.study.stored.lineage import Lineage, record_of

@@ -14,8 +14,8 @@ from small_networks import make_network
 
 import gdiv
 from gdiv.base.errors import StudyError
-from gdiv.base.files import write_json
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError
+from gdiv.base.safe_writing import write_json
 from gdiv.catalog import Chain
 from gdiv.command import main
 from gdiv.paper import average_pairs, label_pairs

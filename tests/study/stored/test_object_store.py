@@ -8,7 +8,8 @@ from counted_pairs import make_counted_pairs
 from distributed import Client, LocalCluster
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import file_sizes, write_json
+from gdiv.base.files import file_sizes
+from gdiv.base.safe_writing import write_json
 from gdiv.command import main
 from gdiv.study.opening import open_study
 from gdiv.study.stored.cluster import ADDRESS

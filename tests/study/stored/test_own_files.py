@@ -4,7 +4,8 @@ import pytest
 from tiny_study import TinyStudy
 
 import gdiv
-from gdiv.base.files import hash_file, write_json
+from gdiv.base.files import hash_file
+from gdiv.base.safe_writing import write_json
 from gdiv.study.stored.cleaning import clean_run
 from gdiv.study.stored.download import WRITTEN, list_downloaded
 from gdiv.study.stored.page import FRONT_PAGE, PAGE_RESULT

@@ -14,7 +14,7 @@ import xarray as xr
 from places import ROOT
 
 from gdiv.base.errors import StudyError
-from gdiv.base.files import locked
+from gdiv.base.safe_writing import locked
 from gdiv.command import main
 from gdiv.study.stored.workspace import (
     JOURNAL,
@@ -29,7 +29,7 @@ from gdiv.study.stored.workspace import (
 HOLD = """
 import sys, time
 from pathlib import Path
-from gdiv.base.files import locked
+from gdiv.base.safe_writing import locked
 with locked(Path(sys.argv[1])):
     print("held", flush=True)
     time.sleep(600)

@@ -7,7 +7,8 @@ from counted_pairs import make_counted_pairs
 from local_archive import load_lazily
 from stac_server import StacServer
 
-from gdiv.base.files import read_record, write_json
+from gdiv.base.files import read_record
+from gdiv.base.safe_writing import write_json
 from gdiv.study.stored.failed_reads import mark_unreadable
 from gdiv.study.stored.writing import ATTEMPT, write_dataset
 

@@ -1,0 +1,307 @@
+"""Write files so that no failure and no mistaken name destroys an earlier one.
+
+`write_results` writes every result, and `write_result` is its form for one file. Caches and
+records, whose names no user chooses, need only `replacing`.
+"""
+
+import errno
+import itertools
+import json
+import os
+import re
+import shutil
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from typing import Any, TypeAlias
+
+from gdiv.base.errors import ForeignFileError, StudyError, not_writable
+from gdiv.base.files import ZARR_ROOT, Location
+
+#: Content of a file, or a function that writes a file or a store to the path that it is given.
+Content: TypeAlias = bytes | str | Callable[[Path], object]
+#: Test of an existing file or store: True if gdiv made it, so that it may be replaced.
+IsOwn: TypeAlias = Callable[[Path], bool]
+#: Bytes at the beginning of a file within which its mark stands.
+HEAD = 65_536
+#: Seconds between the attempts to rename a file.
+RENAME_PAUSES = (0.01, 0.05, 0.2, 1.0)
+#: What `temporary_name` adds to a name. Drivers append suffixes of their own.
+PART = r"\.\d+-\d+\.(part|old)(\..*)?"
+#: File that is locked while a command works in a folder.
+LOCK = "run.lock"
+
+
+def write_results(
+    folder: Path, contents: Mapping[str, Content], is_own: IsOwn, outdated: Iterable[str] = ()
+) -> list[Path]:
+    """Write files that belong together, all or none, and return their paths.
+
+    `outdated` names the files of an earlier result that must not stay beside the new ones.
+    """
+    paths = [folder / name for name in contents]
+    stale = [folder / name for name in outdated if name not in contents]
+
+    # 1. Refuse to replace what gdiv did not make.
+    for path in paths:
+        require_replaceable(path, is_own)
+    stale = [path for path in stale if path.exists() and is_own(path)]
+
+    folder.mkdir(parents=True, exist_ok=True)
+    finished = {path: temporary_name(path) for path in paths}
+    try:
+        # 2. Finish every new file beside its place. The earlier ones can be read meanwhile.
+        for partial, content in zip(finished.values(), contents.values(), strict=True):
+            remove(partial)
+            if callable(content):
+                content(partial)
+            elif isinstance(content, str):
+                partial.write_text(content, encoding="utf-8", errors="replace")
+            else:
+                partial.write_bytes(content)
+
+        # 3. Only then move the earlier files aside.
+        _swap_together(finished, stale)
+    finally:
+        for partial in finished.values():
+            remove(partial)
+    return paths
+
+
+def write_result(path: str | Path, content: Content, is_own: IsOwn) -> Path:
+    """Write one file or store with `write_results`; a link stays, and its target is written."""
+    path = Path(path)
+    require_replaceable(path, is_own)
+    target = path.resolve()
+    write_results(target.parent, {target.name: content}, is_own)
+    return path
+
+
+def require_replaceable(path: Path, is_own: IsOwn) -> None:
+    """Raise a `ForeignFileError` unless a path is free, empty or gdiv's; long work checks first."""
+    if not path.exists():
+        return
+    is_empty = not any(path.iterdir()) if path.is_dir() else not path.stat().st_size
+    is_device = not (path.is_dir() or path.is_file())
+    if is_device or not (is_empty or is_own(path)):
+        raise ForeignFileError(
+            f"{path} exists, and holds something other than such a result of gdiv; choose another "
+            "name, or move it away"
+        )
+
+
+def has_mark(pattern: bytes) -> IsOwn:
+    """Make the test for files whose first bytes contain a regular expression."""
+
+    def is_marked(path: Path) -> bool:
+        if not path.is_file():
+            return False
+        with path.open("rb") as file:
+            return re.search(pattern, file.read(HEAD)) is not None
+
+    return is_marked
+
+
+def temporary_name(path: Path, state: str = "part") -> Path:
+    """Name a file beside `path`, for this thread alone; drivers choose a format by its suffix."""
+    owner = f"{os.getpid()}-{threading.get_ident()}"
+    return path.with_name(f"{path.stem}.{owner}.{state}{path.suffix}")
+
+
+def _swap_together(finished: Mapping[Path, Path], stale: list[Path]) -> None:
+    """Give finished files their names; after a failure, every earlier file has its name again."""
+    if len(finished) == 1 and not stale:  # its name is never free, not even after a kill
+        ((path, partial),) = finished.items()
+        swap(partial, path)
+        return
+    earlier = [path for path in (*finished, *stale) if os.path.lexists(path)]
+    with ExitStack() as undo:
+        for path in earlier:
+            rename(path, temporary_name(path, "old"))
+            undo.callback(rename, temporary_name(path, "old"), path)
+        for path, partial in finished.items():
+            rename(partial, path)
+            undo.callback(remove, path)
+        undo.pop_all()
+    for path in earlier:
+        remove(temporary_name(path, "old"))
+
+
+@contextmanager
+def replacing(path: Path) -> Iterator[Path]:
+    """Yield a temporary path, whose file or folder replaces `path` unless the block raises."""
+    partial = temporary_name(Path(path))
+    remove(partial)
+    try:
+        yield partial
+        swap(partial, Path(path))
+    finally:
+        remove(partial)
+
+
+def swap(source: Path, target: Path) -> None:
+    """Give a file or folder the name of another, which is removed only afterwards."""
+    if not target.is_dir() or target.is_symlink():
+        if source.is_dir():
+            target.unlink(missing_ok=True)
+        rename(source, target)
+        return
+    previous = target.with_name(f"{target.name}.{os.getpid()}-{threading.get_ident()}.old")
+    try:
+        rename(target, previous)
+        rename(source, target)
+    except BaseException:
+        if previous.exists() and source.exists():
+            remove(target)  # the rest of a folder whose copy is complete
+            rename(previous, target)
+        raise
+    remove(previous)
+
+
+def rename(source: Path, target: Path) -> None:
+    """Give a file or folder another name; a folder that cannot be renamed is copied."""
+    try:
+        _rename_patiently(source, target)
+    except OSError as error:
+        # OverlayFS, the file system of containers, refuses that for every folder of the image.
+        if error.errno != errno.EXDEV or source.is_symlink() or not source.is_dir():
+            raise
+        _move_by_copying(source, target)
+
+
+def _rename_patiently(source: Path, target: Path) -> None:
+    """Repeat a renaming, which Windows refuses while a virus scanner or a viewer has the file."""
+    for pause in RENAME_PAUSES:
+        with suppress(PermissionError):
+            source.replace(target)
+            return
+        time.sleep(pause)
+    source.replace(target)
+
+
+def _move_by_copying(source: Path, target: Path) -> None:
+    """Move a folder so that one of its two copies is always whole, and only a whole store opens."""
+
+    def skip_root(folder: str, _: list[str]) -> list[str]:
+        return [ZARR_ROOT] if Path(folder) == source else []
+
+    target.mkdir()
+    try:
+        shutil.copytree(source, target, symlinks=True, ignore=skip_root, dirs_exist_ok=True)
+        if (source / ZARR_ROOT).exists():
+            with replacing(target / ZARR_ROOT) as partial:
+                shutil.copy2(source / ZARR_ROOT, partial)
+    except BaseException:
+        remove(target)
+        raise
+    remove(source)
+
+
+def remove_parts(folder: Path, names: Iterable[str] | None = None) -> None:
+    """Remove what a killed `replacing` has left of the files `names`, by default of any file.
+
+    The caller must hold the lock of the folder.
+    """
+    stems = ".+"
+    if names is not None:
+        stems = "|".join(re.escape(each) for name in names for each in (name, Path(name).stem))
+    for path in list(folder.glob("*")):
+        if re.fullmatch(f"({stems}){PART}", path.name):
+            remove(path)
+
+
+def remove(path: Location) -> None:
+    """Remove a file, folder or store if it exists; a partly removed store cannot be opened."""
+    if not isinstance(path, Path):
+        if (path / ZARR_ROOT).exists():
+            path.fs.rm_file(f"{path.path}/{ZARR_ROOT}")
+        if path.exists():
+            path.fs.rm(path.path, recursive=True)
+    elif path.is_dir() and not path.is_symlink():
+        with suppress(OSError):
+            (path / ZARR_ROOT).unlink()
+        shutil.rmtree(path, ignore_errors=True)
+    else:
+        path.unlink(missing_ok=True)
+
+
+def publish(source: Location, target: Location) -> None:
+    """Give a finished store its final name on the same file system, replacing another one.
+
+    On an object store, `source` is copied and stays. The root is copied last, so that the store
+    cannot be opened before it is complete.
+    """
+    if isinstance(source, Path):
+        swap(source, Path(str(target)))
+        return
+    remove(target)
+    root = f"{source.path}/{ZARR_ROOT}"
+    chunks = [name for name in source.fs.find(source.path) if name != root]
+    source.fs.copy(chunks, [f"{target}{name.removeprefix(source.path)}" for name in chunks])
+    source.fs.copy(root, f"{target}/{ZARR_ROOT}")
+
+
+def free_name(path: Path) -> Path:
+    """Return `path`, or if it is taken the first free one of ``NAME-2.SUFFIX``, ``NAME-3``, etc."""
+    numbered = (path.with_stem(f"{path.stem}-{number}") for number in itertools.count(2))
+    # Unlike Path.exists, this leaves the error of a forbidden folder to whoever writes there.
+    return next(each for each in itertools.chain([path], numbered) if not os.path.lexists(each))
+
+
+def write_json(path: Path, content: Any, indent: int | None = 1) -> None:
+    """Write a JSON file completely or not at all; on one line if `indent` is None."""
+    with replacing(path) as partial:
+        text = json.dumps(content, indent=indent, ensure_ascii=False)
+        partial.write_text(text, encoding="utf-8")
+
+
+@contextmanager
+def under_ascii_name(path: Path) -> Iterator[Path]:
+    """Yield a name for a new file, which is then moved to `path`.
+
+    On Windows, netCDF4 refuses folders that are not ASCII (netcdf4-python, issue 1482). The folder
+    of temporary files contains the user's name there, but the public one does not.
+    """
+    folders = [tempfile.gettempdir(), *filter(None, map(os.environ.get, ("PUBLIC", "ProgramData")))]
+    plain = next(filter(str.isascii, folders), None)
+    if str(path.absolute()).isascii() or plain is None:
+        yield path
+        return
+    with tempfile.TemporaryDirectory(dir=plain) as folder:
+        yield Path(folder, "file")
+        shutil.copyfile(Path(folder, "file"), path)
+
+
+@contextmanager
+def locked(
+    folder: Path, wait: bool = False, option: str = "--workspace", keep_file: bool = True
+) -> Iterator[None]:
+    """Lock an existing folder; if another run uses it, `wait` or raise a `StudyError`.
+
+    The operating system releases the lock when the process ends for any reason, so a killed run
+    leaves no stale lock. `option` is for the message. Without `keep_file`, the file of the lock is
+    removed at the end.
+    """
+    from filelock import FileLock, Timeout  # slow to import
+
+    lock = FileLock(folder / LOCK, blocking=wait)
+    try:
+        lock.acquire()
+    except Timeout:
+        raise StudyError(
+            f"{folder} is in use by another run; wait for it, stop it, or name another folder: "
+            f"{option} DIR"
+        ) from None
+    except OSError as error:
+        if error.errno not in (errno.ENOLCK, errno.ENOTSUP):  # some network disks have no locks
+            raise not_writable(folder, error, option) from None
+    try:
+        yield
+    finally:
+        if not keep_file:
+            with suppress(OSError):  # Windows refuses it, but removes the file with the lock
+                (folder / LOCK).unlink()
+        lock.release()
