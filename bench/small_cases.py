@@ -32,6 +32,7 @@ from gdiv.base.installation import versions
 from gdiv.base.safe_writing import write_json
 from gdiv.catalog import Chain
 from gdiv.checks.stakes import score_stakes
+from gdiv.maps.years import annual_velocity, is_stack
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
@@ -62,8 +63,10 @@ def _maps(velocity: xr.Dataset) -> Arrays:
     """The residual shows a small change more clearly than the velocity does."""
     ice = velocity.where(_cube().glacier)
     vx, vy = TONGUE.truth(1)
-    names = sorted({"vx", "vy", "v_error", "annual_v", "annual_v_error"} & set(ice))
+    names = sorted({"vx", "vy", "v_error"} & set(ice))
     arrays = {name: ice[name] for name in names} | {"residual": np.hypot(ice.vx - vx, ice.vy - vy)}
+    if is_stack(ice):
+        arrays |= {f"annual_{name}": annual_velocity(ice)[name] for name in ("v", "v_error")}
     return arrays | ({"trusted": ice["flags"] == 0} if "flags" in ice else {})
 
 

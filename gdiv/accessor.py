@@ -38,9 +38,9 @@ class GdivAccessor:
 
     @property
     def _dataset(self) -> xr.Dataset:
-        from gdiv.maps.periods import as_selected
+        from gdiv.maps.years import upgrade
 
-        return as_selected(self._given)
+        return upgrade(self._given)
 
     @expanding_home
     def to_geotiff(self, folder: str | Path) -> list[Path]:

@@ -5,6 +5,7 @@ import pandas as pd
 import shapely
 import xarray as xr
 
+from gdiv.maps import years as form
 from gdiv.maps.flags import flag_pixels
 from gdiv.maps.products import layer_attributes
 from gdiv.scenes.grid import with_crs
@@ -43,31 +44,26 @@ def make_channel(**options):
 def with_years(mean, factors=FACTORS):
     """Turn a map into a stack whose years are multiples of it."""
     years = np.array(list(factors), "i4")
+    scales = np.array(list(factors.values()), "f4")
     start, end = (pd.to_datetime([f"{year - ago}-08-15" for year in years]) for ago in (1, 0))
-    time = {"standard_name": "time", "axis": "T", "bounds": "time_bounds"}
-    stack = mean.assign_coords(
-        time=("time", start + (end - start) / 2, time),
-        time_bounds=(("time", "bounds"), np.stack([start, end], 1)),
-        start=("time", start),
-        end=("time", end),
-        year=("time", years),
-    )
-    factor = xr.DataArray(np.array(list(factors.values()), "f4"), dims="time")
-    for name, layer in mean.items():
-        scale = factor if name in ("v", "vx", "vy") else xr.ones_like(factor, layer.dtype)
-        stack[f"annual_{name}"] = (scale * layer).assign_attrs(layer.attrs)
+    annual = []
+    for year, scale, first, last in zip(years, scales, start, end, strict=True):
+        own = mean.copy(deep=True).assign_coords(year=year, start=first, end=last)
+        for name in ("v", "vx", "vy"):
+            own[name].values *= scale
+        annual.append(own.assign(v_change_error=own.v_error.copy(data=own.v_error.values / 2)))
     change = {
-        "v_trend": mean.v * np.float32(np.polyfit(years, factor, 1)[0]),
+        "v_trend": mean.v * np.float32(np.polyfit(years, scales, 1)[0]),
         "v_trend_error": mean.v_error / 4,
         "v_seasonal": mean.v * np.nan,
         "v_seasonal_error": mean.v * np.nan,
-        "annual_v_change_error": stack.annual_v_error / 2,
-        "glacier_speed": factor * float(mean.v.where(mean["flags"] != 16).mean()),
-        "glacier_speed_error": 0 * factor + 0.5,
         "resolution": xr.full_like(mean.v, 200),
     }
+    stack = form.with_years(mean, annual)
     for name, layer in change.items():
         stack[name] = (layer.dims, layer.values, {"long_name": name})
+    speeds = scales * float(mean.v.where(mean["flags"] != 16).mean())
+    stack = form.with_glacier_speeds(stack, speeds, np.full(len(years), 0.5))
     dates = start.union(end).strftime("%Y-%m-%d")
     stated = {"date_start": dates[0], "date_end": dates[-1], "scene_dates": " ".join(dates)}
     stack = stack.assign_attrs(stated, travel_years=1.0, change="slowed by 20 ± 1 % a year")

@@ -19,6 +19,7 @@ from two_layers import make_cube
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
+from gdiv.maps.years import list_year_maps
 from gdiv.study.annual import solve_stack, stack_product
 from gdiv.study.glacier_plan import plan_glacier
 from gdiv.study.region import running
@@ -153,7 +154,7 @@ def check(found, expected):
     (velocity, headline), (wanted, stated) = found, expected
     is_ice = wanted["flags"].values & 16 == 0
     velocity = velocity.sel(x=wanted.x, y=wanted.y)
-    for name in ("vx", "vy", "v_error", "annual_v"):
+    for name in ("vx", "vy", "v_error", *list_year_maps(wanted, ["v"])):
         values = (each[name].values[..., is_ice] for each in (velocity, wanted))
         np.testing.assert_allclose(*values, atol=ROUNDING, err_msg=name)
     np.testing.assert_array_equal(velocity["flags"].values[is_ice], wanted["flags"].values[is_ice])

@@ -124,7 +124,11 @@ def test_velocities_keep_their_numbers_and_their_years(release, unpack, tmp_path
         for name in ("vx", "vy", "v"):
             np.testing.assert_allclose(exported[name], stored[name], rtol=1e-6, err_msg=str(path))
         if "annual_v" in stored:
-            np.testing.assert_array_equal(gdiv.annual_velocity(stored).v, stored.annual_v)
+            for annual in map(gdiv.annual_velocity, (stored, exported)):
+                for name in stored.drop_dims("bounds", errors="ignore").variables:
+                    if "time" in stored[name].dims:
+                        found = annual[name.removeprefix("annual_")]
+                        np.testing.assert_array_equal(found, stored[name], err_msg=name)
 
 
 @pytest.mark.parametrize("release", STUDIES)

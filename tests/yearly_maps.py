@@ -6,6 +6,7 @@ import xarray as xr
 
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.products import CF_ATTRIBUTES, layer_attributes
+from gdiv.maps.years import annual_velocity, select_year, with_years, without_years
 from gdiv.scenes.grid import with_crs
 
 #: Mean dates of the summers, and the speed towards the east between them, m/yr.
@@ -40,9 +41,14 @@ def make_years():
 
 def make_stack():
     """Make the mean with the years beside it, in the form of `gdiv.velocity_from_stack`."""
-    years = make_years().swap_dims(year="time")
-    mean = years.isel(time=1, drop=True)
-    annual = years.rename({name: f"annual_{name}" for name in years})
-    middle = years.start + (years.end - years.start) / 2
-    time = ("time", middle.values, {"standard_name": "time", "axis": "T"})
-    return with_crs(mean.assign(annual).assign_coords(time=time), 32632)
+    years = make_years()
+    mean = years.isel(year=1, drop=True).copy(deep=True)
+    return with_years(mean, (select_year(years, year) for year in SPEEDS))
+
+
+def with_time_axis(stack):
+    """Give a stack the form of formats 2 and 3, with ``annual_v`` and the like along ``time``."""
+    years = annual_velocity(stack).swap_dims(year="time")
+    years = years.rename({name: f"annual_{name}" for name in years if "x" in years[name].dims})
+    bounds = ("time", "bounds"), np.column_stack([years.start, years.end])
+    return without_years(stack).assign(years).assign_coords(time_bounds=bounds)

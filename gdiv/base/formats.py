@@ -13,7 +13,7 @@ import xarray as xr
 from gdiv.base.errors import FixableError
 
 #: Raise it, and add a migration, when a stored name changes its meaning or a new one is required.
-FORMAT = 3
+FORMAT = 4
 #: Name of the attribute, tag or key that records the format.
 FORMAT_KEY = "gdiv_format"
 #: Attribute with the settings of the paper's method that made a displacement, as JSON.
@@ -36,16 +36,11 @@ def check_format(recorded: object, name: object) -> None:
 def is_early_stack(attributes: Mapping[Any, Any]) -> bool:
     """Recognise a stack of a release up to 0.3.0; 0.4.0 wrote format 2 with today's meanings.
 
-    Its ``annual_count`` has only the pairs of that year, its ``held_out_score`` is of held-out
+    The ``count`` of a year has only the pairs of that year, its ``held_out_score`` is of held-out
     pairs instead of scenes, and its ``glacier_speed`` includes uphill vectors.
     """
     is_early = re.match(r"gdiv 0\.[123]\.", str(attributes.get("source", "")))
     return bool(is_early) and "scene_dates" in attributes
-
-
-def format_of(attributes: Mapping[Any, Any]) -> int:
-    """Choose the format under which a dataset is stored; an early stack keeps its own."""
-    return 2 if is_early_stack(attributes) else FORMAT
 
 
 def with_scene_ids(cube: xr.Dataset) -> xr.Dataset:

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 import xarray as xr
 
-from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.years import REPEATS_LABEL
 from gdiv.pixels.arrays import Mask
 from gdiv.pixels.statistics import along_flow_ratio
 from gdiv.twin.truth import true_velocity

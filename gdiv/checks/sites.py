@@ -18,7 +18,7 @@ from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
 from gdiv.checks.stakes import MIN_OVERLAP, MIN_SITES, to_pixels
 from gdiv.checks.surveys import has_vectors, surveyed_ends
-from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.years import REPEATS_LABEL
 
 YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
 

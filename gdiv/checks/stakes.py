@@ -22,8 +22,8 @@ from gdiv.checks.stake_files import read_stake_table
 from gdiv.checks.surveys import StakeError, has_vectors, surveyed_ends
 from gdiv.checks.tracks import join_tracks, warn_of_short_surveys
 from gdiv.maps.flags import DOUBTS, FLAGS, PAIR_DOUBTS
-from gdiv.maps.periods import PERIOD_ATTRIBUTES, as_selected, own_periods, with_own_period
-from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.periods import PERIOD_ATTRIBUTES, own_periods, with_own_period
+from gdiv.maps.years import REPEATS_LABEL, without_years
 from gdiv.pixels.arrays import Series
 from gdiv.pixels.sampling import sample_at
 from gdiv.scenes.companions import find_companion
@@ -184,7 +184,7 @@ def compare_with_surveys(
         The table of `compare_with_stakes`.
     """
     map_crs = require_crs(velocity).rio.crs if crs is None else crs
-    velocity = as_selected(velocity).transpose(..., "y", "x")
+    velocity = without_years(velocity).transpose(..., "y", "x")
     if has_vectors(stakes):
         stakes = join_tracks(stakes, _find_bounds(velocity))
     chosen = stakes if year is None else stakes[stakes.year == year]

@@ -14,8 +14,8 @@ from gdiv.checks.stake_files import read_stake_table
 from gdiv.checks.stakes import COMPARED, STAKES, compare_with_surveys, score_stakes
 from gdiv.checks.surveys import StakeError, has_vectors
 from gdiv.maps.headline import format_value
+from gdiv.maps.years import annual_velocity
 from gdiv.scenes.companions import find_companion
-from gdiv.stack.product import annual_velocity
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
 TABLE = "stakes_compared.csv"

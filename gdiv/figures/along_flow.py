@@ -39,6 +39,7 @@ from gdiv.figures.velocity import draw_flags
 from gdiv.maps.export import north_up
 from gdiv.maps.field import find_ice
 from gdiv.maps.flags import is_doubted
+from gdiv.maps.years import annual_velocity
 from gdiv.pixels.arrays import Image, Mask
 
 DISTANCE = "distance along the glacier (km)"
@@ -123,9 +124,10 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
     figure, axes = plt.subplots(
         2, sharex=True, sharey=True, figsize=(GRAPH_SIZE[0], PANELS_HEIGHT), layout="compressed"
     )
-    speed = profile.annual_v.values
+    annual = annual_velocity(profile)
+    speed = annual.v.values
     change = speed - profile.v.values
-    error = profile.get("annual_v_change_error", profile.annual_v_error).values
+    error = annual.get("v_change_error", annual.v_error).values
     limit = max(largest_value(change), 2 * largest_value(error, percentile=50))
     panels = {
         "Speed of each year": (speed, SPEED, Normalize(0, largest_value(speed))),
@@ -133,8 +135,8 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
     }
     distance = profile.distance.values / METRES_PER_KM
     edges = np.concatenate([[0], (distance[:-1] + distance[1:]) / 2, distance[-1:]])
-    periods = np.stack([profile.start.values, profile.end.values], 1)
-    doubted = is_doubted(profile.annual_flags.values) & np.isfinite(speed)
+    periods = np.stack([annual.start.values, annual.end.values], 1)
+    doubted = is_doubted(annual["flags"].values) & np.isfinite(speed)
     for axis, (title, (values, colours, norm)) in zip(axes, panels.items(), strict=True):
         for period, row, doubts in zip(periods, values, doubted, strict=True):
             mesh = axis.pcolormesh(edges, period, row[None], cmap=colours, norm=norm)

@@ -30,7 +30,8 @@ from gdiv.maps.areas import average_years, states_change
 from gdiv.maps.export import north_up
 from gdiv.maps.field import ProductError, find_ice
 from gdiv.maps.flags import HALF, is_doubted, is_trusted
-from gdiv.maps.periods import PART_OF_YEAR, is_stack
+from gdiv.maps.periods import PART_OF_YEAR
+from gdiv.maps.years import is_stack, join_years
 from gdiv.pixels.arrays import Image, Mask
 
 #: Size of a graph, longer side of a map, and room for its labels; inches. They are small, so that
@@ -171,8 +172,9 @@ def shows_change(velocity: xr.Dataset) -> bool:
     if (abs(years.v - years.v.mean()) > 2 * years.error).any() or shows_trend(velocity):
         return True
     trend, error = (velocity.attrs.get(f"relative_trend{end}", 0) for end in ("", "_error"))
-    errors = velocity.get("annual_v_change_error", velocity.annual_v_error)
-    scores = ((velocity.annual_v - velocity.v) / errors).where(is_trusted(velocity.annual_flags))
+    annual = join_years(velocity, ["v", "v_error", "v_change_error", "flags"])
+    errors = annual.get("v_change_error", annual.v_error)
+    scores = ((annual.v - velocity.v) / errors).where(is_trusted(annual["flags"]))
     return abs(trend) > 2 * error or any(map(_exceeds_chance, scores))
 
 

@@ -12,7 +12,6 @@ import xarray as xr
 from gdiv.base.errors import listed
 from gdiv.maps.field import Field, ProductError, each_period
 from gdiv.maps.flags import FLAGS, is_doubted, is_trusted
-from gdiv.maps.periods import complete_years
 from gdiv.maps.same_ice import LARGE_GAP, UNSEEN_CHANGE, fill_gaps, hidden_shares
 from gdiv.maps.shapes import (
     CHECK_PLACE,
@@ -22,6 +21,7 @@ from gdiv.maps.shapes import (
     tabulate_features,
 )
 from gdiv.maps.standard_errors import error_of_mean, stated_length
+from gdiv.maps.years import each_year, join_years, upgrade
 from gdiv.pixels.arrays import Image, Mask
 
 SQUARE_METRES_PER_KM2 = 1e6
@@ -115,35 +115,37 @@ def average_years(stack: xr.Dataset) -> pd.DataFrame:
 
     The error is that of changes if `states_change`, and else the whole error.
     """
-    stack = complete_years(stack)
+    stack = upgrade(stack)
+    years = join_years(stack, ["v", "v_error", "flags"]).transpose("year", "y", "x")
     if "flags" not in stack:  # then all vectors count
-        stack = complete_years(
-            stack.assign(flags=stack.annual_v.isnull().all("time") * FLAGS["no_vector"])
-        )
+        stack = stack.assign(flags=years.v.isnull().all("year") * FLAGS["no_vector"])
+    if "flags" not in years:
+        years["flags"] = stack["flags"].broadcast_like(years.v)
     ice = is_trusted(stack["flags"].transpose("y", "x"))
 
     def read(name: str) -> Image:
-        return np.stack([year[ice] for year in stack[name].transpose("time", "y", "x").values])
+        return np.stack([year.values[ice] for year in years[name]])
 
-    speeds = read("annual_v")
+    speeds = read("v")
     measured = np.isfinite(speeds)
-    table = pd.DataFrame({name: stack[name].values for name in ("year", "start", "end")})
-    doubted = is_doubted(read("annual_flags")) | ~measured
+    table = pd.DataFrame({name: years[name].values for name in ("year", "start", "end")})
+    doubted = is_doubted(read("flags")) | ~measured
     table["doubted"] = doubted.sum(1) / max(ice.sum(), 1)
     if states_change(stack):
-        return table.assign(v=stack.glacier_speed.values, error=stack.glacier_speed_error.values)
+        return table.assign(v=years.glacier_speed.values, error=years.glacier_speed_error.values)
     # The same pixels in every year, or a gap would look like a change.
     common = measured[measured.any(1)].all(0)
     pixel, length = abs(float(stack.x[1] - stack.x[0])), stated_length(stack)
     return table.assign(
         v=[_mean(year) for year in speeds[:, common]],
-        error=[_error(year, pixel, length) for year in read("annual_v_error")[:, common]],
+        error=[_error(year, pixel, length) for year in read("v_error")[:, common]],
     )
 
 
 def states_change(stack: xr.Dataset) -> bool:
-    """Check whether a stack has its own series of speeds; masking turns that into maps."""
-    return "glacier_speed" in stack and stack.glacier_speed.ndim == 1
+    """Check whether a stack has its own series of speeds; that is not of a masked one's ice."""
+    is_masked = "flags" not in stack or stack["flags"].dtype.kind == "f"
+    return not is_masked and any("glacier_speed" in year.attrs for year in each_year(stack))
 
 
 def _error(errors: Image, pixel: float, length: float | None) -> float:

@@ -24,7 +24,7 @@ from pystac.extensions.projection import ProjectionExtension
 from rasterio.io import MemoryFile
 
 from gdiv.base.files import ZARR_ROOT, hash_file
-from gdiv.base.formats import FORMAT_KEY, format_of
+from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import __version__
 from gdiv.base.safe_writing import replacing, under_ascii_name, write_json
 from gdiv.maps.periods import format_period, own_periods, period_attributes, with_own_period
@@ -163,7 +163,7 @@ def _tiff_tags(product: xr.Dataset) -> dict[str, Any]:
         TIFF_TAGS.get(key, key.upper()): product.attrs[key]
         for key in (*REPEATED_ATTRIBUTES, "travel_years")
         if key in product.attrs
-    } | {FORMAT_KEY.upper(): format_of(product.attrs)}
+    } | {FORMAT_KEY.upper(): FORMAT}
 
 
 def _with_dated_bands(product: xr.Dataset, name: str) -> xr.DataArray:
@@ -220,7 +220,7 @@ def write_compressed(dataset: xr.Dataset, path: Path) -> None:
 def _as_stored(dataset: xr.Dataset) -> xr.Dataset:
     """Copy a dataset with its own dates, its format and the encodings of CF."""
     dated = with_own_period(require_crs(dataset))
-    return encode_as_cf(dated.assign_attrs({FORMAT_KEY: format_of(dataset.attrs)}))
+    return encode_as_cf(dated.assign_attrs({FORMAT_KEY: FORMAT}))
 
 
 def write_zarr(dataset: xr.Dataset, path: str | Path, packed: bool = False) -> Path:
@@ -300,7 +300,7 @@ def write_stac_item(
             **({SYNTHETIC: True} if product.attrs.get("synthetic") == "true" else {}),
             "processing:software": {"gdiv": __version__},
             "processing:lineage": lineage,
-            FORMAT_KEY: format_of(product.attrs),
+            FORMAT_KEY: FORMAT,
         },
         stac_extensions=[PROCESSING],
     )

@@ -13,7 +13,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
 from gdiv.maps.export import north_up
 from gdiv.maps.flags import has_flag, is_doubted
-from gdiv.maps.periods import complete_years
+from gdiv.maps.years import upgrade, without_years
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.grid import require_crs
 
@@ -36,7 +36,9 @@ def find_ice(velocity: xr.Dataset) -> Mask:
     flags = velocity["flags"]
     # Clipping fills the flags with zero and all else with NaN. gdiv flags each of its own gaps.
     maps = [
-        layer for layer in velocity.values() if layer.dims == flags.dims and layer.dtype.kind == "f"
+        layer
+        for layer in without_years(velocity).values()
+        if layer.dims == flags.dims and layer.dtype.kind == "f"
     ]
     is_clipped = np.logical_and.reduce(
         [flags.values == 0, *(np.isnan(each.values) for each in maps)]
@@ -64,7 +66,7 @@ class Field:
     def __init__(self, velocity: xr.Dataset) -> None:
         for axis in set(velocity.vx.dims) - {"y", "x"}:
             raise ProductError(f"the dataset has several maps; choose one, such as isel({axis}=0)")
-        self.dataset = velocity = north_up(require_crs(complete_years(velocity)))
+        self.dataset = velocity = north_up(require_crs(upgrade(velocity)))
         self.crs = pyproj.CRS.from_user_input(velocity.rio.crs)
         #: Size of a pixel in map units, and the map coordinates of the first pixel.
         self.spacing = _measure_pixels(velocity, self.crs)

@@ -22,8 +22,6 @@ PERIOD_ATTRIBUTES = (("first_date", "last_date"), ("date_start", "date_end"))
 #: Attribute of a dataset whose period spans several maps. It reveals that the period is outdated
 #: after an operation that drops ``start`` and ``end``, such as a mean of some of the maps.
 SPANNED = "date_comment"
-#: Prefix of the variables of a stack that hold each year beside the mean.
-ANNUAL_PREFIX = "annual_"
 #: A period in a title.
 TITLE_PERIOD = re.compile(r", \d{4}-\d\d-\d\d( [\d:]+)? to \d{4}-\d\d-\d\d( [\d:]+)?")
 #: Shorter periods are stated with the time of day, whose omission would change them by over 3 %.
@@ -37,91 +35,16 @@ AVERAGED = ("vx", "vy", "vx_error", "vy_error", "v_error", "count")
 PERIODS = "periods"
 #: Attribute of speeds within seasons, which are no annual means: "summer", or else "season".
 PART_OF_YEAR = "part_of_year"
-#: Attributes that hold only for all years together, and their beginning after a selection.
-STATEMENTS = ("change", "seasons", "months")
-OF_ALL_YEARS = "in all years of the stack, not only the selected ones: "
-#: Longest time from a scene to the middle of its season.
-LONGEST_SEASON = pd.Timedelta(days=270)
 Periods = tuple[pd.DatetimeIndex, pd.DatetimeIndex]
-
-
-def is_stack(velocity: xr.Dataset) -> bool:
-    """Check whether a velocity has the years of a stack; its ``vx`` is then their mean."""
-    return any(str(name).startswith(ANNUAL_PREFIX) for name in velocity)
-
-
-def complete_years(velocity: xr.Dataset) -> xr.Dataset:
-    """Give the years of a stack their axis after a selection, and flags if they are too old."""
-    if not is_stack(velocity):
-        return velocity
-    if "time" in velocity.coords and not velocity["time"].dims:
-        names = [name for name in map(str, velocity) if name.startswith(ANNUAL_PREFIX)]
-        dates = {n: ("time", [velocity[n].values]) for n in ("time", "year", "start", "end")}
-        years = {name: velocity[name].expand_dims("time").variable for name in names}
-        velocity = velocity.drop_vars(dates).assign(years).assign_coords(dates)
-    if "annual_flags" not in velocity and "flags" in velocity:  # up to release 0.2.0
-        flags = velocity["flags"].variable
-        sizes = {"time": velocity.sizes["time"], **flags.sizes}
-        velocity = velocity.assign(annual_flags=flags.set_dims(sizes))
-    return velocity
-
-
-def select_year(velocity: xr.Dataset, year: int) -> xr.Dataset:
-    """Select one map with its own dates from a stack, or from a dataset of years."""
-    if is_stack(velocity):
-        velocity = complete_years(velocity)
-        stored = [name for name in map(str, velocity) if name.startswith(ANNUAL_PREFIX)]
-        velocity = velocity[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored})
-    index = velocity["year"].values.ravel().tolist().index(year)
-    return with_own_period(velocity.isel(dict.fromkeys(velocity["year"].dims, index)))
-
-
-def as_selected(velocity: xr.Dataset) -> xr.Dataset:
-    """Replace the mean of a stack by that of the years which the user has selected from it.
-
-    xarray selects only in the variables that have years, and leaves the mean of all. The trend and
-    the seasons stay those of all years.
-    """
-    if not {"year", "start", "end"} <= set(velocity.coords):
-        return velocity
-    if not is_stack(velocity) and PERIODS in velocity.attrs and _lacks_years(velocity):
-        message = "these maps are the mean of all years; select a year from gdiv.annual_velocity"
-        warnings.warn(message, stacklevel=2)
-    if not is_stack(velocity) or not _lacks_years(velocity):
-        return velocity
-    stack = complete_years(velocity)
-    stored = [name for name in map(str, stack) if name.startswith(ANNUAL_PREFIX)]
-    mean = mean_over_time(stack[stored].rename({n: n.removeprefix(ANNUAL_PREFIX) for n in stored}))
-    if {"vx", "vy"} <= set(mean) and "v" in velocity:
-        mean["v"] = ((mean.vx**2 + mean.vy**2) ** 0.5).assign_attrs(velocity.v.attrs)
-    selected = velocity.copy()
-    for name in mean.keys() & velocity.keys():
-        layer = velocity[name]
-        selected[name] = layer.copy(data=mean[name].transpose(*layer.dims).data.astype(layer.dtype))
-    selected.attrs = dict(mean.attrs)
-    if not any(selected.attrs.get(name, "").startswith(OF_ALL_YEARS) for name in STATEMENTS):
-        stated = {name: selected.attrs[name] for name in STATEMENTS if selected.attrs.get(name)}
-        selected.attrs |= {name: OF_ALL_YEARS + text for name, text in stated.items()}
-    return selected.assign_attrs({PERIODS: velocity["year"].size})
-
-
-def _lacks_years(stack: xr.Dataset) -> bool:
-    if PERIODS in stack.attrs:
-        return bool(stack["year"].size < stack.attrs[PERIODS])
-    if "date_start" not in stack.attrs:
-        return not stack["year"].dims
-    # Up to release 0.3.0, only the dates show it.
-    before = stack["start"].values.min() - pd.Timestamp(stack.attrs["date_start"])
-    after = pd.Timestamp(stack.attrs["date_end"]) - stack["end"].values.max()
-    return bool(max(before, after) > LONGEST_SEASON)
 
 
 def own_periods(velocity: xr.Dataset) -> Periods | None:
     """Start and end of each map of ``vx``; None unless they are coordinates."""
-    if is_stack(velocity) or not {"start", "end"} <= set(velocity.variables):
+    if not {"start", "end"} <= set(velocity.variables):
         return None
     start, end = velocity["start"], velocity["end"]
-    maps = [layer for layer in velocity.data_vars.values() if "x" in layer.dims]
+    layers = [velocity.vx] if "vx" in velocity else velocity.data_vars.values()
+    maps = [layer for layer in layers if "x" in layer.dims]
     is_shared = all(any(axis in layer.dims for layer in maps) for axis in start.dims)
     if start.dtype.kind != "M" or not start.size or not is_shared:
         return None

@@ -15,8 +15,9 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.installation import __version__
 from gdiv.maps.flags import FLAGS, HALF, has_flag
-from gdiv.maps.periods import ANNUAL_PREFIX, own_periods, with_own_period, without_period
+from gdiv.maps.periods import own_periods, with_own_period, without_period
 from gdiv.maps.standard_errors import speed_error
+from gdiv.maps.years import REPEATS_LABEL, each_year, with_years, without_years
 from gdiv.scenes.grid import grid_crs, meridian_convergence, require_crs, with_crs
 
 #: Global attributes of every product. The history has no date, so that files are reproducible.
@@ -28,8 +29,6 @@ STANDARD_NAMES = {
 }
 #: Maps of a stack that describe the change of its speed.
 CHANGE_LAYERS = ("v_trend", "v_trend_error", "v_seasonal", "v_seasonal_error")
-#: Layer of a joint RAFT's map that marks the ice whose vector is the stack's.
-REPEATS_LABEL = "repeats_label"
 #: Layers that mark some ice, and are exported if they mark any. The second is of stored maps of
 #: earlier releases, where the speed is that of the summers.
 MARKING_LAYERS = (REPEATS_LABEL, "of_summer")
@@ -157,17 +156,9 @@ def reproject_velocity(
     if not pyproj.CRS.from_user_input(crs).is_projected:
         raise ValueError("reproject needs a projected CRS in metres, such as EPSG:3413")
     velocity = require_crs(velocity)
-    product = _reproject_maps(velocity, target, resolution)
-    stored = [name for name in map(str, velocity) if name.startswith(ANNUAL_PREFIX)]
-    if f"{ANNUAL_PREFIX}vx" in stored:
-        names = {name: name.removeprefix(ANNUAL_PREFIX) for name in stored}
-        years = _reproject_maps(velocity[stored].rename(names), target, resolution)
-        for name, plain in names.items():
-            if plain in years:
-                product[name] = years[plain].assign_attrs(velocity[name].attrs)
-        # Series of the whole glacier, and the bounds of the years.
-        series = velocity.drop_dims(["y", "x"]).drop_vars(velocity.rio.grid_mapping)
-        product = product.assign_coords(series.coords).assign(series.data_vars)
+    mean = _reproject_maps(without_years(velocity), target, resolution)
+    years = (_reproject_maps(own, target, resolution) for own in each_year(velocity) if "vx" in own)
+    product = with_years(mean, years)
     if own_periods(product) is not None:
         # A year may be selected later, and then written without gdiv.
         is_single = product["start"].size == 1

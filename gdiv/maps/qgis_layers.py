@@ -15,8 +15,8 @@ from gdiv.maps.export import DEFAULT_LAYERS, write_geotiffs, write_shapes
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.flags import is_doubted
 from gdiv.maps.main_branch import SIGNIFICANT, find_centreline
-from gdiv.maps.periods import is_stack, select_year
 from gdiv.maps.qgis_styles import style_hatching, style_lines, style_raster
+from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Image
 
 #: File that every such folder has, and the names of all its files.
@@ -70,17 +70,14 @@ def _write_maps(field: Field, folder: Path, keep_flagged: bool) -> None:
         if name != "flags" and np.isfinite(values).any():
             write(velocity, name, values, _choose_style(name, values))
         del values
-    if is_stack(velocity):
+    if years := each_year(velocity):
         # One scale, so that years can be compared; one year at a time is in memory.
-        style = _choose_style(
-            "v", np.concatenate([each.values[field.ice] for each in velocity.annual_v])
-        )
-        for year in velocity.year.values:
-            own = select_year(velocity, year)
+        style = _choose_style("v", np.concatenate([own.v.values[field.ice] for own in years]))
+        for own in years:
             speed = np.where(field.ice, own.v.values, np.float32("nan"))
             if not keep_flagged:  # the hatching shows only the doubts of the mean
                 speed[is_doubted(own["flags"].values) & ~field.doubted] = np.nan
-            write(own, f"v_{year}", speed, style)
+            write(own, f"v_{int(own.year)}", speed, style)
 
 
 def _choose_style(name: str, values: Image) -> str:

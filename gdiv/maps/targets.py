@@ -14,9 +14,9 @@ from gdiv.maps.export import write_compressed, write_netcdf
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid
 from gdiv.maps.model_grid import read_model_file
-from gdiv.maps.periods import select_year
 from gdiv.maps.products import reproject_velocity
 from gdiv.maps.qgis_layers import SPEED_STYLE, write_layers
+from gdiv.maps.years import list_years, select_year
 from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
 
 #: Programs and formats of ``gdiv export``, with the default name of each export.
@@ -86,7 +86,7 @@ def _check_request(target: str, path: Path, request: Request) -> None:
 
 
 def _choose_year(velocity: xr.Dataset, target: str, year: int | None) -> xr.Dataset:
-    years = velocity["year"].values.ravel().tolist() if "year" in velocity.coords else []
+    years = list_years(velocity)
     if year is None:
         if years and velocity.vx.ndim > 2 and target != "netcdf":
             raise ProductError(f"the velocity has several maps; choose a --year of {listed(years)}")

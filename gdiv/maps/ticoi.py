@@ -2,8 +2,8 @@
 
 import xarray as xr
 
-from gdiv.maps.periods import ANNUAL_PREFIX, complete_years
 from gdiv.maps.products import layer_attributes
+from gdiv.maps.years import join_years
 from gdiv.scenes.grid import ITSLIVE_MAPPING, require_crs, with_crs
 
 #: TICOI's names of the maps.
@@ -14,15 +14,15 @@ MID_DATE = {"standard_name": "time", "long_name": "middle of the year", "axis": 
 
 def years_as_cube(stack: xr.Dataset) -> xr.Dataset:
     """Arrange each year of a stack like one pair of an ITS_LIVE cube."""
-    stack = complete_years(stack)
+    years = join_years(stack, NAMES.values())
     crs = require_crs(stack).rio.crs
     axes = {axis: (axis, stack[axis].values, layer_attributes(axis)) for axis in ("y", "x")}
-    cube = xr.Dataset(coords={"mid_date": ("mid_date", stack.time.values, MID_DATE), **axes})
+    cube = xr.Dataset(coords={"mid_date": ("mid_date", years.time.values, MID_DATE), **axes})
     for name, own in NAMES.items():
-        layer = stack[ANNUAL_PREFIX + own].transpose("time", "y", "x")
+        layer = years[own].transpose("year", "y", "x")
         cube[name] = (("mid_date", "y", "x"), layer.data, layer.attrs)
     for name, own in DATES.items():
-        cube[name] = ("mid_date", stack[own].values, {"long_name": f"{own} of the year"})
+        cube[name] = ("mid_date", years[own].values, {"long_name": f"{own} of the year"})
     cube.attrs = stack.attrs | {"author": "gdiv", "proj4": crs.to_string()}
     # TICOI takes any coordinate other than x and y for the time.
     return with_crs(cube, crs, ITSLIVE_MAPPING).reset_coords(ITSLIVE_MAPPING)

@@ -4,7 +4,7 @@ Tiles far from the ice take no space, except for their integers, which have no v
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import product
 from pathlib import Path
@@ -19,6 +19,7 @@ from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import replacing
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.products import encode_as_cf
+from gdiv.maps.years import list_year_maps
 from gdiv.pixels.arrays import Mask, Series
 from gdiv.pixels.windows import Window, overlap, whole_of
 
@@ -146,16 +147,21 @@ class StoredMap:
             write_tiles(tiles, self.dataset.y.values, self.dataset.x.values, partial)
 
     def update(self, described: xr.Dataset) -> None:
-        """Store the attributes of a dataset, and its variables without pixels."""
+        """Store the attributes of a dataset, and those that its maps have gained."""
         group: Any = zarr.open_group(self.path, mode="r+", use_consolidated=False)
         group.attrs.update(described.attrs)
-        for name in described.data_vars.keys() - list_maps(described):
-            group[name][...] = described[name].values
+        for name, layer in described.items():
+            if gained := layer.attrs.keys() - self.dataset[name].attrs.keys():
+                group[name].attrs.put({**group[name].attrs, **{k: layer.attrs[k] for k in gained}})
         zarr.consolidate_metadata(self.path, zarr_format=2)
         self.dataset = self._open()
 
-    def sample(self, names: Iterable[str], **masks: Mask) -> xr.Dataset:
-        """List the pixels on and beside the ice as one row; too many are thinned evenly."""
+    def sample(self, names: Sequence[str], yearly: Sequence[str] = (), **masks: Mask) -> xr.Dataset:
+        """List the pixels on and beside the ice as one row; too many are thinned evenly.
+
+        `names` are maps of the mean, and `yearly` those of each year.
+        """
+        names = [*names, *list_year_maps(self.dataset, yearly)]
         layers = {name: self.dataset[name].variable for name in names}
         layers |= {name: xr.Variable(("y", "x"), mask) for name, mask in masks.items()}
         step = math.ceil(sum(count for _, count in self._counts) / self._max_pixels)
@@ -164,7 +170,10 @@ class StoredMap:
             rows, columns = (each[None, ::step] for each in np.nonzero(tile["flags"].values != FAR))
             for name, layer in layers.items():
                 parts[name].append(layer[..., *window].values[..., rows, columns])
-        joined = {name: (layers[name].dims, np.concatenate(parts[name], -1)) for name in layers}
+        joined = {
+            name: (layer.dims, np.concatenate(parts[name], -1), layer.attrs)
+            for name, layer in layers.items()
+        }
         return self.dataset.drop_dims(["y", "x"]).assign(joined).compute()
 
     def thin(self, max_pixels: int | None = None) -> tuple[xr.Dataset, int]:

@@ -18,8 +18,8 @@ from scipy import ndimage
 
 from gdiv.base.parallel import stream_tasks, without_nested_threads
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, has_flag
-from gdiv.maps.products import REPEATS_LABEL
 from gdiv.maps.standard_errors import speed_error
+from gdiv.maps.years import REPEATS_LABEL, change_maps
 from gdiv.pixels.arrays import Flow, Image
 from gdiv.pixels.cells import PATCH, local_mean, spread
 from gdiv.pixels.windows import Window, overlap, whole_of, within
@@ -114,21 +114,10 @@ def predict_frames(labels: Labels, network: JointRaft) -> xr.Dataset:
     if stack.chunks:
         difference = difference.chunk(stack.vx.chunksizes)
 
-    # 1. Nothing but the ice is mapped.
+    # The mean and the years move by the same difference.
     ice = ~has_flag(stack["flags"], "outside_outline").variable
-    velocity = stack.copy()
-    for name, layer in stack.items():
-        if "x" in layer.dims and layer.dtype.kind == "f":
-            _replace(velocity, str(name), layer.variable.where(ice))
-
-    # 2. The mean and the years move by the same difference.
-    has_learned = share >= LEARNED
-    for prefix in ("", "annual_"):
-        _add_difference(velocity, prefix, difference, has_learned)
-        shape = velocity[f"{prefix}flags"].sizes
-        marks = difference[REPEATS_LABEL].variable.astype(np.int16).set_dims(dict(shape))
-        velocity[prefix + REPEATS_LABEL] = marks.dims, marks.data, REPEATED
-
+    move = partial(_add_difference, difference=difference, ice=ice, has_learned=share >= LEARNED)
+    velocity = change_maps(stack, move)
     velocity.attrs = _describe(stack.attrs, share, repeated)
     warn_of_notes(velocity)
     return velocity
@@ -225,19 +214,27 @@ def _replace(velocity: xr.Dataset, name: str, values: xr.Variable) -> None:
 
 
 def _add_difference(
-    velocity: xr.Dataset, prefix: str, difference: xr.Dataset, has_learned: bool
-) -> None:
-    """Change the vectors, the errors and the flags of the mean or of the years."""
+    stack: xr.Dataset, difference: xr.Dataset, ice: xr.Variable, has_learned: bool
+) -> xr.Dataset:
+    """Change the vectors, the errors and the flags of the mean or of one year."""
+    # 1. Nothing but the ice is mapped.
+    velocity = stack.copy()
+    for name, layer in stack.items():
+        if layer.dtype.kind == "f":
+            _replace(velocity, str(name), layer.variable.where(ice))
+
+    # 2. The errors include the distance from the stack.
     own: dict[str, Any] = {}
     for name in ("vx", "vy"):
         error = f"{name}_error"
-        own[name] = velocity[prefix + name].variable + difference[name].variable
-        own[error] = np.hypot(velocity[prefix + error].variable, difference[error].variable)
+        own[name] = velocity[name].variable + difference[name].variable
+        own[error] = np.hypot(velocity[error].variable, difference[error].variable)
     least = np.minimum(own["vx_error"], own["vy_error"])  # a zero vector has no direction
     own["v_error"] = np.maximum(speed_error(xr.Dataset(own)).variable, least)
     own["v"] = np.hypot(own["vx"], own["vy"])
 
-    flags = velocity[f"{prefix}flags"].variable
+    # 3. The stack's flags stay.
+    flags = velocity["flags"].variable
     added = {
         "no_vector": own["v"].isnull(),
         "uncertain": 2 * own["v_error"] > limit_of_error(own["v"]),
@@ -246,7 +243,9 @@ def _add_difference(
     for name, where in added.items():
         flags = flags | FLAGS[name] * where
     for name, values in (own | {"flags": flags}).items():
-        _replace(velocity, prefix + name, values)
+        _replace(velocity, name, values)
+    marks = difference[REPEATS_LABEL].variable.astype(np.int16)
+    return velocity.assign({REPEATS_LABEL: (marks.dims, marks.data, REPEATED)})
 
 
 def _describe(stack: dict[Any, Any], share: float, repeated: float) -> dict[Any, Any]:

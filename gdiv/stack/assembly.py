@@ -4,7 +4,6 @@ The blocks have their motion in pixels per year. `Surface` turns it into velocit
 """
 
 import math
-from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -18,6 +17,7 @@ from gdiv.maps.filters import SMOOTHING, find_slope, is_uphill
 from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
 from gdiv.maps.products import layer_attributes
 from gdiv.maps.standard_errors import speed_error
+from gdiv.maps.years import with_years
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.sampling import pixel_grid
 from gdiv.pixels.windows import Window, overlap, whole_of, within
@@ -118,8 +118,6 @@ def along_paths(velocity: Image, ice: Mask, travel: float, corner: Image) -> Ima
     return velocity
 
 
-#: Variables that exist for each year as well.
-ANNUAL = ("vx", "vy", "v", "vx_error", "vy_error", "v_error", "v_change_error", "count", "flags")
 RESOLUTION = {"units": "m", "long_name": "wavelength of which half the amplitude is kept"}
 CHANGE_ERROR = {"units": "meter/year", "long_name": "uncertainty that the years do not share"}
 #: Units and meaning of each rate of a `History`.
@@ -154,9 +152,8 @@ class Layers:
         years, departures = zip(*found, strict=True)
         velocity = with_years(velocity, years)
         axes = {axis: (axis, values, layer_attributes(axis)) for axis, values in self._axes.items()}
-        coordinates = axes | self._periods.coordinates(self._dates)
         rows, columns = self._inner
-        return velocity.isel(y=rows, x=columns).assign_coords(coordinates), list(departures)
+        return velocity.isel(y=rows, x=columns).assign_coords(axes), list(departures)
 
     def _mean(self) -> xr.Dataset:
         blend, surface = self._blend, self._surface
@@ -214,20 +211,10 @@ class Layers:
         year["v_change_error"] = (YX, change + 0 * year.v.values, CHANGE_ERROR)
         surging = blend.mask(lambda block: own(block).surging) & ~missing
         rows, columns = np.nonzero(surging[self._inner])
-        return year, Departure(
+        return year.assign_coords(periods.label(span, self._dates)), Departure(
             doubted=int(doubted[self._inner].sum()),
             measured=len(rows),
             x=float(self._axes["x"][columns].sum()),
             y=float(self._axes["y"][rows].sum()),
             speed=float(np.nansum(year.v.values[self._inner][rows, columns])),
         )
-
-
-def with_years(mean: xr.Dataset, years: Sequence[xr.Dataset]) -> xr.Dataset:
-    """Add the maps of each year to their mean."""
-    velocity = mean.copy()
-    for name in ANNUAL:
-        attributes = {"long_name": f"{name} of each year"} | years[0][name].attrs
-        values = np.stack([year[name].values for year in years])
-        velocity[f"annual_{name}"] = (("time", *YX), values, attributes)
-    return velocity

@@ -13,7 +13,7 @@ from gdiv.stack.history import History, Period
 from gdiv.stack.one_block import Block, Findings
 from gdiv.stack.pairing import ANNUAL
 from gdiv.stack.preparation import Problem
-from gdiv.stack.seasons import Span, Timeline, find_spans, time_coordinates
+from gdiv.stack.seasons import Span, Timeline, dates_of, find_spans
 from gdiv.stack.statement import Errors
 
 #: Percentile of the speed that stands for the fast ice.
@@ -73,9 +73,10 @@ class Periods:
         #: Longest vector of any period, pixels.
         self.longest = self.travel * max(speeds)
 
-    def coordinates(self, dates: pd.DatetimeIndex) -> dict[str, Any]:
-        """Make the coordinates along ``time``, given the dates of the scenes."""
-        return time_coordinates(self.spans, dates, self._seasons)
+    def label(self, span: Span, dates: pd.DatetimeIndex) -> dict[str, Any]:
+        """Make the coordinates of one period, given the dates of the scenes."""
+        start, end = dates_of(span, dates, self._seasons)
+        return {"year": span[1], "start": start, "end": end}
 
     def history(self, block: Block) -> History:
         """Select the years or the summers of a block."""

@@ -10,6 +10,7 @@ import xarray as xr
 from gdiv.maps.flags import HALF, has_flag, is_trusted, share_flagged
 from gdiv.maps.same_ice import LARGE_GAP, hidden_shares
 from gdiv.maps.speeds import format_speed
+from gdiv.maps.years import each_year, list_years
 from gdiv.pixels.enlargement import describe_enlargement
 from gdiv.scenes.passes import INFERRED
 from gdiv.stack.one_block import Findings
@@ -133,9 +134,8 @@ def collect_notes(
             f"the ice moves by less than {ERRORS.short_path:g} pixels from the first scene to "
             "the last, and may read up to twice too fast; add scenes of more years"
         )
-    if unseen := [
-        str(n) for n in velocity.year.values[(velocity.annual_count.values[:, ice] == 0).all(1)]
-    ]:
+    years = each_year(velocity)
+    if unseen := [str(int(own.year)) for own in years if not own["count"].values[ice].any()]:
         notes.append(f"no pair measures {', '.join(unseen)}; add clear scenes of those summers")
     notes += _name_gaps(velocity) if is_usable else []
     if not velocity.attrs["verdict"] and share_flagged(velocity)["stationary"] > NOTED.mostly_still:
@@ -174,11 +174,12 @@ def _name_spurts(findings: list[Findings], pixels: int) -> list[str]:
 
 
 def _name_gaps(velocity: xr.Dataset) -> list[str]:
-    hidden = hidden_shares(velocity.annual_v.values[:, is_trusted(velocity["flags"])])
+    trusted = is_trusted(velocity["flags"])
+    hidden = hidden_shares(np.stack([year.v.values[trusted] for year in each_year(velocity)]))
     return [
         f"{100 * share:.0f} % of the trusted ice is hidden in {year}, and is taken to change like "
         "the rest; add clear scenes of that year"
-        for year, share in zip(velocity.year.values, hidden, strict=True)
+        for year, share in zip(list_years(velocity), hidden, strict=True)
         if LARGE_GAP < share < 1
     ]
 

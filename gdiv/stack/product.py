@@ -17,18 +17,10 @@ from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
 from gdiv.base.safe_writing import replacing
 from gdiv.maps.export import require_replaceable
-from gdiv.maps.periods import (
-    PART_OF_YEAR,
-    PERIODS,
-    complete_years,
-    is_stack,
-    name_part_in,
-    own_periods,
-    with_own_period,
-)
-from gdiv.maps.products import CF_ATTRIBUTES, REPEATS_LABEL
-from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
+from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
+from gdiv.maps.products import CF_ATTRIBUTES
 from gdiv.maps.tiled import StoredMap, Tile, list_tiles, write_tiles
+from gdiv.maps.years import list_years
 from gdiv.pixels.contrast import describe_weights
 from gdiv.pixels.windows import Window, meet, whole_of
 from gdiv.scenes.grid import with_crs
@@ -38,7 +30,7 @@ from gdiv.scenes.rasters import SYNTHETIC_MARK
 from gdiv.scenes.sensors import find_band
 from gdiv.scenes.stac_items import MARKS
 from gdiv.stack import STACK
-from gdiv.stack.assembly import ANNUAL, Layers
+from gdiv.stack.assembly import Layers
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blocks import Blocks, report
 from gdiv.stack.months import describe_months
@@ -59,11 +51,9 @@ from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, with
 
 #: Part of the information from which a lag class is named.
 NAMED = 0.03
-#: Maps on which the statements about the whole stack rest.
-JUDGED = (
-    "flags", "v", "vx", "vy", "v_trend", "v_trend_error", "v_seasonal", "annual_v", "annual_count",
-    "v_error",
-)  # fmt: skip
+#: Maps of the mean, and of each year, on which the statements about the whole stack rest.
+JUDGED = ("flags", "v", "vx", "vy", "v_error", "v_trend", "v_trend_error", "v_seasonal")
+JUDGED_YEARLY = ("v", "count")
 
 
 def velocity_from_stack(
@@ -120,8 +110,8 @@ def velocity_from_stack(
         ``count``, ``flags`` and the ``resolution`` in m, as the mean of all years, on the ice and
         up to 40 pixels around it.
         As for an annual pair, a vector is the mean velocity of the ice that starts at its pixel.
-        ``annual_vx`` and the like have each year along ``time`` (see `annual_velocity`), and
-        ``glacier_speed`` its mean. ``v_trend`` is in m/yr per year, and ``v_seasonal`` is summer
+        Each year has its own maps, such as ``vx_2021``, which `annual_velocity` arranges along
+        ``year``. ``v_trend`` is in m/yr per year, and ``v_seasonal`` is summer
         minus winter. The attributes ``change`` and ``seasons`` state both in words. With one
         season, or ice too fast for annual pairs, all speeds are those within the seasons; the
         title and the attribute ``part_of_year`` then say so.
@@ -212,10 +202,10 @@ class SolvedStack:
         report("joining the blocks")
         write_tiles(self._each_tile(), self.cube.y.values, self.cube.x.values, path)
         stored = StoredMap(path)
-        sample = stored.sample(JUDGED)
+        sample = stored.sample(JUDGED, JUDGED_YEARLY)
         if not shows_motion(sample):
             stored.change_tiles(self._withhold)
-            sample = stored.sample(JUDGED)
+            sample = stored.sample(JUDGED, JUDGED_YEARLY)
         stored.update(self._judge(sample))
 
     def _withhold(self, velocity: xr.Dataset) -> xr.Dataset:
@@ -231,21 +221,16 @@ class SolvedStack:
         for window in list_tiles(self._ice.shape):
             is_solved = any(meet(window, place.window) for place in self.blocks.places)
             if is_solved or self._ice[window].any():
-                # The series of a tile only reserve the place for those of all ice.
-                tile = self._with_change(self._assemble(window))
-                tile.attrs = {}
-                yield window, with_crs_of(tile, self.cube)
-
-    def _with_change(self, velocity: xr.Dataset) -> xr.Dataset:
-        return with_change(velocity, self.periods.errors, self.periods.timeline.summer)
+                yield window, with_crs_of(self._assemble(window), self.cube)
 
     def _judge(self, velocity: xr.Dataset) -> xr.Dataset:
         """Add the series, the verdict and the notes to all pixels, or to a sample of them."""
         departures = map(Departure._make, self._departures)
-        by_year = dict(zip(velocity.year.values.tolist(), departures, strict=True))
+        by_year = dict(zip(list_years(velocity), departures, strict=True))
         pixels = int(np.count_nonzero(self._ice))
         findings = self.periods.findings
-        velocity = self._with_change(velocity).assign_attrs(self._attributes)
+        velocity = with_change(velocity, self.periods.errors, self.periods.timeline.summer)
+        velocity = velocity.assign_attrs(self._attributes)
         if all(each.is_still for each in findings):
             velocity.attrs |= state_stillness(velocity)
         hidden = self.blocks.losses.hidden / self.blocks.losses.ice
@@ -259,37 +244,6 @@ class SolvedStack:
 def with_crs_of(velocity: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
     """Give a result the CRS of its standard cube, if that has one."""
     return with_crs(velocity, cube.attrs["crs"]) if cube.attrs.get("crs") else velocity
-
-
-def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
-    """Select the velocity of each year from that of a stack.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        From `velocity_from_stack`, or its Zarr store.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``vx``, ``vy``, ``v``, their errors, ``count`` and ``flags`` along ``year``, that in which
-        the later summer ends, with the mean dates ``start`` and ``end`` of both summers; for
-        `gdiv.compare_with_stakes`. A year has no value where no pair measured it. Compare
-        years by ``v_change_error``, which leaves out the errors that they share.
-    """
-    if not is_stack(velocity):
-        if own_periods(velocity) is not None and "year" in velocity.coords:
-            return velocity  # the years of a stack already
-        raise InputError(
-            "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
-        )
-    velocity = velocity if "time" in velocity.dims else complete_years(velocity)
-    layers = *ANNUAL, REPEATS_LABEL
-    names = {f"annual_{name}": name for name in layers if f"annual_{name}" in velocity}
-    velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
-    if length := stated_length(velocity):
-        velocity = velocity.assign_attrs({CORRELATION_LENGTH: length})
-    return with_own_period(velocity[list(names)].rename(names).swap_dims(time="year"))
 
 
 def describe_problem(

@@ -7,7 +7,6 @@ unknown amount.
 
 from enum import IntEnum
 from itertools import pairwise
-from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -85,23 +84,6 @@ def name_part_of_year(
     months = np.hstack([pd.date_range(start, end).month for start, end in ends])
     is_warm = np.isin(months, NORTHERN_SUMMER if latitude > 0 else SOUTHERN_SUMMER)
     return "summer" if is_warm.mean() > MOSTLY else "season"
-
-
-def time_coordinates(
-    spans: list[Span], dates: pd.DatetimeIndex, seasons: Integers
-) -> dict[str, Any]:
-    """Make the coordinates along ``time`` of some periods."""
-    ends = [dates_of(span, dates, seasons) for span in spans]
-    start, end = (pd.DatetimeIndex(each) for each in zip(*ends, strict=True))
-    labels = np.array([last for _, last in spans], np.int32)
-    period = "season" if spans[0][0] == spans[0][1] else "year"
-    return {
-        "time": ("time", start + (end - start) / 2, {"standard_name": "time", "axis": "T"}),
-        "start": ("time", start, {"long_name": f"start of the {period}"}),
-        "end": ("time", end, {"long_name": f"end of the {period}"}),
-        "time_bounds": (("time", "bounds"), np.column_stack([start, end])),
-        "year": ("time", labels, {"long_name": "year"}),
-    }
 
 
 #: Length of the summer, years: the part of the year that has scenes, within these limits.

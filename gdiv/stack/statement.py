@@ -8,6 +8,7 @@ import xarray as xr
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.headline import format_value
 from gdiv.maps.same_ice import UNSEEN_CHANGE, hidden_shares
+from gdiv.maps.years import each_year, list_years, with_glacier_speeds
 from gdiv.pixels.arrays import Series
 
 #: Standard errors from which a change is stated.
@@ -31,14 +32,15 @@ class Errors(NamedTuple):
 def with_change(velocity: xr.Dataset, errors: Errors, summer: float) -> xr.Dataset:
     """Add the mean speed of each period, and attributes; a `summer` lasts that part of a year."""
     trusted = is_trusted(velocity["flags"])
-    speed, annual = velocity.v.values[trusted], velocity.annual_v.values[:, trusted]
+    speed = velocity.v.values[trusted]
+    annual = np.stack([year.v.values[trusted] for year in each_year(velocity)])
     typical = speed.mean() if speed.size else np.nan
     # Each period is compared with the mean on its own pixels, since cloud hides other ice in each.
     series = typical * np.array([relative_to_speed(each, speed) for each in annual])
     trend, trend_error = velocity.v_trend.values[trusted], velocity.v_trend_error.values[trusted]
     cycle = relative_to_speed(velocity.v_seasonal.values[trusted], speed)
     winter = max(1 - summer * cycle, 0.01)
-    years = velocity.year.values
+    years = np.array(list_years(velocity))
     errors = _with_gaps(errors, hidden_shares(annual), years)
     if np.isfinite(series).sum() == 1:  # no error cancels against another period
         whole = relative_to_speed(velocity.v_error.values[trusted], speed)
@@ -52,18 +54,10 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float) -> xr.Datas
     words = _describe_trend(numbers["relative_trend"], errors.trend, years, typical)
     words += _describe_parts(words, trend / trend_error)
     attributes: dict[str, Any] = {k: float(v) for k, v in numbers.items() if np.isfinite(v)}
-    attributes["change"] = _describe_peak(series, velocity.year.values) or words
+    attributes["change"] = _describe_peak(series, years) or words
     attributes["seasons"] = _describe_cycle(numbers["summer_ratio"], numbers["summer_ratio_error"])
-    layers = {
-        "glacier_speed": (series, "mean speed of the trusted ice"),
-        "glacier_speed_error": (typical * errors.periods + 0 * series, "its error of change"),
-    }
-    return velocity.assign_attrs(attributes).assign(
-        {
-            name: ("time", values.astype(np.float32), {"units": "meter/year", "long_name": text})
-            for name, (values, text) in layers.items()
-        }
-    )
+    velocity = with_glacier_speeds(velocity, series, typical * errors.periods + 0 * series)
+    return velocity.assign_attrs(attributes)
 
 
 def _with_gaps(errors: Errors, hidden: Series, years: Any) -> Errors:

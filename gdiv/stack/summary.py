@@ -10,26 +10,29 @@ from gdiv.base.formats import is_early_stack
 from gdiv.maps.areas import states_change
 from gdiv.maps.flags import describe_doubts, has_flag, share_flagged
 from gdiv.maps.headline import Headline, format_value
-from gdiv.maps.periods import PART_OF_YEAR, as_selected, complete_years
+from gdiv.maps.periods import PART_OF_YEAR
 from gdiv.maps.speeds import UNITS, format_ground, summarise_speeds
+from gdiv.maps.years import join_years, upgrade
 from gdiv.stack.cross_validation import FOLDS
 
 #: Attributes that a summary repeats, unless they are missing or empty.
 SCENES = ("date_start", "date_end", PART_OF_YEAR, "matcher", "bands", "pairs")
 CHOICES = ("verdict", "resampled", "intervals", "max_speed", "solved_pixel")
 CHANGES = ("change", "seasons", "months")
-#: Maps that a summary reads.
-SUMMARISED = ("flags", "v", "vx", "vy", "v_error", "resolution", "annual_v")
+#: Maps of the mean, and of each year, that a summary reads.
+SUMMARISED = ("flags", "v", "vx", "vy", "v_error", "resolution")
+SUMMARISED_YEARLY = ("v",)
 
 
 def summarise_stack(velocity: xr.Dataset, stable: xr.DataArray | None = None) -> dict[str, Any]:
     """Summarise the result of `gdiv.velocity_from_stack`, for ``summary.json``."""
-    velocity = complete_years(as_selected(velocity))
+    velocity = upgrade(velocity)
     ice = ~has_flag(velocity.flags, "outside_outline").values
     ground = np.zeros_like(ice) if stable is None else stable.values & velocity.v.notnull().values
-    annual = velocity.annual_v.where(ice).median(("y", "x"))
+    years = join_years(velocity, SUMMARISED_YEARLY)
+    annual = years.v.where(ice).median(("y", "x"))
     names = ("year", "glacier_speed", "glacier_speed_error")
-    series = [np.ravel(velocity[name]) for name in names] if states_change(velocity) else []
+    series = [years[name].values for name in names] if states_change(velocity) else []
     attributes = velocity.attrs
     summary = {
         **{name: attributes[name] for name in SCENES if name in attributes},

@@ -12,7 +12,7 @@ from gdiv.maps import tiled
 from gdiv.maps.export import STORE
 from gdiv.maps.flags import flag_pixels, has_flag
 from gdiv.maps.pair_summary import format_dates
-from gdiv.maps.periods import PART_OF_YEAR, PERIODS, STATEMENTS, name_part_in
+from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
@@ -180,7 +180,7 @@ def _solve_mean(cube: xr.Dataset, settings: Settings, max_speed: float | None) -
         store = Path(scratch) / STORE if is_large else None
         stack = solve_cube(cube, settings, max_speed=max_speed, store=store)
         velocity = stack[LAYERS].load()
-    for name in (PERIODS, *STATEMENTS, "relative_trend", "relative_trend_error"):
+    for name in (PERIODS, "change", "seasons", "months", "relative_trend", "relative_trend_error"):
         velocity.attrs.pop(name, None)
     return velocity
 

@@ -5,6 +5,7 @@ import xarray as xr
 
 from gdiv.maps.flags import FLAGS, HALF, has_flag, is_trusted
 from gdiv.maps.headline import STILL_KEY
+from gdiv.maps.years import each_year
 
 #: Part of the ice without a flag below which a map shows no usable motion. Chance confirms less.
 USABLE = 0.1
@@ -94,12 +95,9 @@ def state_stillness(velocity: xr.Dataset) -> dict[str, str | float]:
 
 def withhold_motion(velocity: xr.Dataset, fill: bool = True) -> xr.Dataset:
     """Flag every trusted vector of a map in memory as ``filled``, in the mean and in each year."""
-    for prefix in ("", "annual_"):
-        flags = velocity[f"{prefix}flags"]
-        trusted = is_trusted(flags)
-        flags.values[trusted] |= FLAGS["filled"] + FLAGS["no_vector"] * (not fill)
-        names = {*RATES} if not prefix else set()
-        names |= set() if fill else {prefix + name for name in VECTORS}
-        for name in names & {*velocity}:
-            velocity[name].values[trusted] = np.nan
+    for period in (velocity, *each_year(velocity)):  # the years share their arrays with it
+        trusted = is_trusted(period["flags"])
+        period["flags"].values[trusted] |= FLAGS["filled"] + FLAGS["no_vector"] * (not fill)
+        for name in filter(period.__contains__, RATES if fill else RATES + VECTORS):
+            period[name].values[trusted] = np.nan
     return velocity

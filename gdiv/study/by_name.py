@@ -11,7 +11,7 @@ import xarray as xr
 from gdiv.base.errors import counted
 from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
-from gdiv.maps.periods import is_stack
+from gdiv.maps.years import is_stack
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.choose import MAX_SCENES
 from gdiv.scenes.clouds import with_masks

@@ -23,12 +23,12 @@ from gdiv.maps import tiled
 from gdiv.maps.export import STORE
 from gdiv.maps.speeds import summarise_headline
 from gdiv.maps.tiled import list_tiles
+from gdiv.maps.years import ANNUAL
 from gdiv.pixels.arrays import Mask
 from gdiv.pixels.windows import whole_of
-from gdiv.stack.assembly import ANNUAL
 from gdiv.stack.checkpoints import CHECKPOINTS, remove_blocks
 from gdiv.stack.covers import share_bare
-from gdiv.stack.summary import SUMMARISED, summarise_stack
+from gdiv.stack.summary import SUMMARISED, SUMMARISED_YEARLY, summarise_stack
 from gdiv.study.stored.outputs import Context, Writer, save_velocity
 from gdiv.study.stored.replaced import Replaced
 
@@ -54,7 +54,7 @@ class Solved(NamedTuple):
     @classmethod
     def of_store(cls, stored: tiled.StoredMap, stable: Mask) -> "Solved":
         """Summarise a stack that exceeds the memory, from samples."""
-        sample = stored.sample(SUMMARISED, stable=stable)
+        sample = stored.sample(SUMMARISED, SUMMARISED_YEARLY, stable=stable)
         shown, step = stored.thin()
         if step > 1:
             warnings.warn(

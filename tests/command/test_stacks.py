@@ -11,6 +11,7 @@ from two_layers import MIDDLE
 import gdiv
 from gdiv.command import main
 from gdiv.command.parser import make_parser
+from gdiv.maps.years import list_years
 
 OVERCAST = "2020-03-20"
 SUMMERS = [f"{year}-{day}" for year in (2020, 2021, 2022) for day in ("01-20", "02-15", "03-10")]
@@ -28,7 +29,7 @@ def open_checked(folder):
     """Open a result, after checking its velocity, its years and its report."""
     velocity = xr.open_zarr(folder / "velocity.zarr")
     assert float(velocity.vx[MIDDLE].mean().values) == pytest.approx(40, abs=2)
-    assert velocity.year.values.tolist() == [2021, 2022] and velocity.synthetic
+    assert list_years(velocity) == [2021, 2022] and velocity.synthetic
     assert velocity.rgi_id == f"{RGI7}17-00001"
     report = (folder / "report.html").read_text("utf-8")
     assert "Glaciar Ñirre" in report and "overcast" in report and "Randolph" in report

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from figure_data import make_map
 from known_flow import make_channel, with_years
+from yearly_maps import with_time_axis
 
 from gdiv import figures
 from gdiv.figures import panels
@@ -15,7 +16,7 @@ from gdiv.figures import panels
 @pytest.mark.slow
 @pytest.mark.parametrize(("factor", "columns"), [(0.01, 40), (300, None)])
 def test_labels_stay_apart_and_within_the_figure(factor, columns):
-    stack = with_years(make_channel())
+    stack = with_time_axis(with_years(make_channel()))
     stack = stack.assign({name: factor * stack[name] for name in ("v", "annual_v", "v_trend")})
     profile, part = stack.gdiv.profile(), stack.isel(x=slice(columns))
     for figure in (
@@ -36,7 +37,7 @@ def test_labels_stay_apart_and_within_the_figure(factor, columns):
 
 
 def test_years_without_a_speed_keep_their_dates():
-    stack = with_years(make_channel()).drop_vars("glacier_speed")
+    stack = with_time_axis(with_years(make_channel())).drop_vars("glacier_speed")
     full, empty = (
         figures.plot_speed_in_time(each).axes[0].get_xlim()
         for each in (stack, stack.assign(annual_v=stack.annual_v * np.nan))

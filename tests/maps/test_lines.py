@@ -47,7 +47,7 @@ def test_a_profile_has_the_speed_of_each_year_and_none_of_the_ground():
     y = profile.distance.values - 400
     inner = abs(y) < 290
     expected = np.outer(list(FACTORS.values()), 50 * (1 - (y[inner] / 300) ** 4))
-    np.testing.assert_allclose(profile.annual_v[:, inner], expected, atol=0.15)
+    np.testing.assert_allclose(gdiv.annual_velocity(profile).v[:, inner], expected, atol=0.15)
     np.testing.assert_allclose(profile.v_error[inner], 2)
     assert profile.v[abs(y) > 301].isnull().all() and (profile["flags"][abs(y) > 301] > 0).all()
     years = gdiv.annual_velocity(stack).gdiv.profile()

@@ -67,6 +67,4 @@ def test_lines_of_release_0_3_0_work(unit):
     stack = with_years(make_channel())
     foreign = stack[["vx", "vy"]].map(lambda layer: layer.assign_attrs(units=unit))
     assert foreign.gdiv.profile(GATE).vx.max() == pytest.approx(50, rel=0.01)
-    late = stack.assign_attrs(periods=3).isel(time=slice(1, None)).gdiv.profile()
-    assert late.v_trend.notnull().any() and "all years" in late.attrs["change"]
     assert gdiv.figures.plot_speed_in_time(stack.drop_vars("flags")).axes

@@ -71,22 +71,6 @@ def test_the_mean_of_a_stack_does_not_take_the_dates_of_a_year(tmp_path):
     assert read_tags(make_stack().gdiv.to_geotiff(tmp_path)[0])["DATE_END"] == "2023-09-10"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("attributes", [{}, {"periods": 3}], ids=["0.3.0", "today"])
-@pytest.mark.parametrize(
-    ("chosen", "speed", "end"), [(0, 30, 2021), ([2], 80, 2023), (slice(2), 35, 2022)]
-)
-def test_years_that_are_selected_from_a_stack_replace_its_mean(
-    attributes, chosen, speed, end, tmp_path
-):
-    selected = make_stack().assign_attrs(attributes).isel(time=chosen).gdiv
-    assert selected.area_means().v[0] == pytest.approx(speed)
-    assert read_tags(selected.to_geotiff(tmp_path)[0])["DATE_END"] == f"{end}-08-15"
-    for path in (selected.to_netcdf(tmp_path / "a.nc"), selected.to_zarr(tmp_path / "a.zarr")):
-        assert xr.load_dataset(path).v.values == pytest.approx(speed)
-    assert xr.load_dataset(selected.export("oggm", tmp_path / "b.nc")).gdiv_v.max() == speed
-
-
 def test_a_mean_by_xarray_has_no_dates_rather_than_those_of_all_years(tmp_path):
     stored = xr.open_zarr(make_years().gdiv.to_zarr(tmp_path / "years.zarr"), decode_coords="all")
     for years in (stored, without_period(make_years())):
@@ -121,22 +105,17 @@ def test_short_periods_keep_their_times():
 @pytest.mark.parametrize("resolution", [5, 40])
 def test_a_reprojected_stack_keeps_its_years_and_their_flags(resolution, tmp_path):
     stack = make_stack()
-    stack["annual_flags"][0, :, ::2] = FLAGS["filled"]
-    stack["annual_flags"][0, :, 1::2] = FLAGS["stationary"]
-    stack["annual_vx"][1] = np.nan
+    stack["flags_2021"][:, ::2] = FLAGS["filled"]
+    stack["flags_2021"][:, 1::2] = FLAGS["stationary"]
+    stack["vx_2022"][:] = np.nan
     stored = xr.open_zarr(stack.gdiv.to_zarr(tmp_path / "stack.zarr")).load()
     on_grid = stored.gdiv.reproject(3413, resolution)
     assert on_grid.date_end == "2023-09-10" and set(on_grid) == set(stack)
     middle = {axis: on_grid.sizes[axis] // 2 for axis in "xy"}
     years = gdiv.annual_velocity(on_grid).isel(middle)
     assert years.v.values == pytest.approx([30, np.nan, 80], rel=1e-3, nan_ok=True)
-    assert np.array_equal(years.start, stack.start) and years.vy[0] > 15, "the axes are rotated"
+    assert np.array_equal(years.start, make_years().start) and years.vy[0] > 15, (
+        "the axes are rotated"
+    )
     both = FLAGS["filled"] + FLAGS["stationary"]
-    assert on_grid.annual_flags.isel(middle).values.tolist() == [both, FLAGS["no_vector"], 0]
-
-
-def test_the_mean_alone_does_not_pass_for_a_selected_year():
-    selected = make_stack().assign_attrs(periods=3).isel(time=0)
-    assert gdiv.annual_velocity(selected).gdiv.area_means().v[0] == 30
-    with pytest.warns(UserWarning, match="annual_velocity"):
-        selected[["vx", "vy"]].gdiv.area_means()
+    assert years["flags"].values.tolist() == [both, FLAGS["no_vector"], 0]

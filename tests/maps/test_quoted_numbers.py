@@ -34,22 +34,23 @@ def test_every_doubt_counts_in_the_mean_the_years_and_the_verdict(doubt):
     channel["flags"][:, :100] |= FLAGS[doubt]
     stack = with_change(with_years(channel), ERRORS, 0.3)
     headline = find_headline(Field(stack))
-    assert (headline.speed, float(stack.glacier_speed.mean())) == pytest.approx((40, 40), abs=0.1)
+    series = gdiv.annual_velocity(stack).glacier_speed
+    assert (headline.speed, float(series.mean())) == pytest.approx((40, 40), abs=0.1)
     assert headline.share == share_flagged(stack)[doubt] == 0.5
     assert not give_verdict(stack, None) and give_verdict(stack.isel(x=slice(105)), None)
 
 
 def test_a_change_is_given_in_metres_and_in_per_cent_of_the_first_year():
     stack = with_years(make_channel(), {2021: 1.6, 2022: 1.0, 2023: 0.4})
-    stack["annual_v"] = stack.annual_v.clip(max=1.4 * stack.v)  # no year is a peak
+    stack.v_2021[:] = 1.4 * stack.v  # no year is a peak
     change = with_change(stack, ERRORS, 0.3).change
     assert "48.0 ± 0.4 m/yr" in change and "75 % of the speed in 2021" in change
 
 
 def test_a_hidden_middle_widens_the_error_of_its_year_but_keeps_its_mean():
     stack = with_years(make_channel())
-    for name in ("annual_v", "annual_vx"):
-        stack[name][2, 35:65] = np.nan
+    for name in ("v_2023", "vx_2023"):
+        stack[name][35:65] = np.nan
     with pytest.warns(UserWarning, match="hidden in 2023"):
         means = gdiv.annual_velocity(stack).gdiv.area_means()
     assert means.v.values == pytest.approx([48, 40, 32], abs=0.1)

@@ -11,10 +11,12 @@ import pytest
 import rasterio
 import xarray as xr
 from known_flow import CENTRE, make_channel, make_flow, with_years
+from yearly_maps import with_time_axis
 
 from gdiv.command import main
 from gdiv.maps.field import ProductError
 from gdiv.maps.ticoi import years_as_cube
+from gdiv.maps.years import annual_velocity
 
 POLAR = "EPSG:3413"
 
@@ -74,15 +76,13 @@ def test_a_model_keeps_its_grid_and_maps_and_gets_rotated_vectors(stack, tmp_pat
 
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--crs", POLAR, "--resolution", "40"]])
-def test_netcdf_keeps_years_bounds_and_trend(stack, tmp_path, options):
+def test_netcdf_keeps_years_dates_and_trend(stack, tmp_path, options):
     stack.gdiv.to_zarr(tmp_path / "velocity.zarr")
     assert not main(["export", str(tmp_path), "--for", "netcdf", *options])
     read = xr.load_dataset(tmp_path / "velocity.nc")
-    assert (
-        set(read.variables) == set(stack.variables) and read.time.attrs["bounds"] == "time_bounds"
-    )
-    np.testing.assert_array_equal(read.time_bounds, stack.time_bounds)
-    np.testing.assert_array_equal(read.glacier_speed, stack.glacier_speed)
+    assert set(read.variables) == set(stack.variables)
+    for name in ("start", "end", "glacier_speed"):
+        np.testing.assert_array_equal(annual_velocity(read)[name], annual_velocity(stack)[name])
     assert float(read.v_trend.where(read["flags"] == 0).mean()) == pytest.approx(-6)
     if checker := shutil.which("compliance-checker"):
         command = [checker, "--test", "cf:1.8", "--criteria", "strict", tmp_path / "velocity.nc"]
@@ -146,9 +146,9 @@ def test_the_command_needs_a_product_and_replaces_nothing_unasked(tmp_path, caps
 
 
 def test_years_stored_without_flags_take_those_of_their_mean(stack, tmp_path):
-    older = stack.drop_vars("annual_flags")
-    np.testing.assert_array_equal(years_as_cube(older)["flags"], stack.annual_flags)
-    model = xr.load_dataset(older.isel(time=0).gdiv.export("oggm", tmp_path / "a.nc", year=2021))
+    older = with_time_axis(stack).drop_vars("annual_flags")
+    np.testing.assert_array_equal(years_as_cube(older)["flags"], annual_velocity(stack)["flags"])
+    model = xr.load_dataset(older.gdiv.export("oggm", tmp_path / "a.nc", year=2021))
     np.testing.assert_array_equal(model.gdiv_v.notnull(), stack["flags"] == 0)
 
 

@@ -85,10 +85,11 @@ def test_the_untrained_network_finds_nothing_and_says_so(labels):
     with pytest.warns(UserWarning, match="finds only 0 % .* more steps"):
         velocity = gdiv.predict_frames(labels, JointRaft().eval())
     assert velocity.v.max() < 1
-    assert not is_trusted(velocity["flags"]).any() and not is_trusted(velocity.annual_flags).any()
+    assert not is_trusted(velocity["flags"]).any()
+    assert not is_trusted(gdiv.annual_velocity(velocity)["flags"]).any()
     middle = velocity.isel(MIDDLE)
     assert float(middle.vx_error.median()) == pytest.approx(40, rel=0.1)
-    assert float(middle.annual_vx_error.median()) == pytest.approx(40, rel=0.1)
+    assert float(gdiv.annual_velocity(middle).vx_error.median()) == pytest.approx(40, rel=0.1)
 
 
 def test_saved_weights_map_a_speed_that_no_label_had(network, tmp_path):
@@ -218,7 +219,9 @@ def test_a_surge_keeps_its_years(network):
     dates = DATES.append(DATES[3:] + pd.DateOffset(years=2))
     middle = gdiv.velocity_from_raft(render(30, dates=dates, later=4), network=network).isel(MIDDLE)
     assert middle.repeats_label.all()
-    assert middle.annual_vx.median(["y", "x"])[[0, -1]].values == pytest.approx([30, 120], rel=0.15)
+    assert gdiv.annual_velocity(middle).vx.median(["y", "x"])[[0, -1]].values == pytest.approx(
+        [30, 120], rel=0.15
+    )
 
 
 def test_still_ice_trains_and_shows_no_motion():
@@ -279,8 +282,8 @@ def test_blocks_give_one_lazy_map_and_a_sample_of_the_labels(
     monkeypatch.setattr("gdiv.stack.blocks.solve_block", None)  # the blocks are reused
     stored = gdiv.label_frames(long_cube, store=tmp_path / "stack.zarr", **options)
     lazy = gdiv.predict_frames(stored, network)
-    assert lazy.annual_vx.chunks
-    for name in ("vx", "v_error", "flags", "annual_vy", "repeats_label"):
+    assert gdiv.annual_velocity(lazy).vx.chunks
+    for name in ("vx", "v_error", "flags", "vy_2022", "repeats_label"):
         np.testing.assert_allclose(lazy[name], whole[name], atol=0.01)
 
 

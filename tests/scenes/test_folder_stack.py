@@ -52,7 +52,7 @@ def test_the_command_writes_the_files_of_a_pair_and_every_year(folder, tmp_path,
     summary = json.loads((out / "summary.json").read_text())
     assert list(summary["annual_speed"]) == ["2021", "2022"] and "B02" in summary["bands"]
     store = xr.open_zarr(out / "velocity.zarr", decode_coords="all")
-    assert store.annual_vx.dims == ("time", "y", "x") and store.time.dtype.kind == "M"
+    assert set(store.dims) == {"y", "x"} and store.vx_2022.date_end.startswith("2022")
     assert main(["check", str(out)]) == 0
 
 

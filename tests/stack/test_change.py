@@ -21,10 +21,9 @@ def test_a_slowdown_is_measured_and_stated():
     kind, tongue = draw_changing_tongue(0)
     velocity = gdiv.velocity_from_stack(tongue.render())
     assert kind == "trend" and velocity.relative_trend == pytest.approx(tongue.trend, rel=0.2)
-    assert (
-        velocity.change.startswith("slowed by") and (velocity.glacier_speed.diff("time") < 0).all()
-    )
-    assert (velocity.time_bounds[:, 1] == velocity.end).all()
+    speeds = gdiv.annual_velocity(velocity).glacier_speed
+    assert velocity.change.startswith("slowed by") and (speeds.diff("year") < 0).all()
+    assert set(velocity.dims) == {"y", "x"}
 
 
 def test_two_sides_change_in_opposite_ways():

@@ -87,7 +87,7 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
     with pytest.warns(UserWarning, match="changes in 2019.*one processing baseline"):
         after = gdiv.velocity_from_stack(cube)
     assert abs(np.nanmean((after.vx - before.vx).values[ice])) < 1  # the change imitates 2.7
-    flagged = (after.annual_flags.values[:, ice] != 0).mean(1)
+    flagged = (gdiv.annual_velocity(after)["flags"].values[:, ice] != 0).mean(1)
     assert flagged == pytest.approx([0, 1, 0], abs=0.15)
 
 

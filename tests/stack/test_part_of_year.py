@@ -6,7 +6,8 @@ import rasterio
 from two_layers import make_cube
 
 import gdiv
-from gdiv.maps.periods import as_selected, state_part_of_year
+from gdiv.maps.periods import state_part_of_year
+from gdiv.maps.years import select_year
 from gdiv.stack.seasons import find_spans, name_part_of_year, name_seasons
 from gdiv.stack.summary import format_stack
 from gdiv.study.job import Solved
@@ -53,5 +54,5 @@ def test_ice_too_fast_for_annual_pairs_names_the_summers_that_are_selected():
     dates = pd.to_datetime([f"{year}-{day}" for year in (2020, 2021) for day in days])
     velocity = gdiv.velocity_from_stack(make_cube(900, 0.3, dates, masked=False, second=1))
     assert state_part_of_year(velocity.attrs) == "the summers from 2020-07-20 to 2021-08-20"
-    last = as_selected(velocity.isel(time=[1]))
+    last = select_year(velocity, 2021)
     assert state_part_of_year(last.attrs) == "the summer from 2021-07-20 to 2021-08-20"

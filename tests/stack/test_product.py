@@ -9,6 +9,7 @@ from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from gdiv.maps.flags import has_flag
+from gdiv.maps.years import list_years
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.textures import fractal_texture
 from gdiv.stack import layout
@@ -123,7 +124,7 @@ def test_blocks_agree_with_the_whole_and_leave_no_seam(monkeypatch):
 def test_fast_ice_is_solved_from_the_scenes_of_one_summer():
     dates = pd.date_range("2020-06-01", periods=8, freq="10D")
     velocity = solve(make_cube(speed=700, dates=dates, standing=0.5), max_speed=1500)
-    assert middle_error(velocity, 700) < 35 and velocity.year.values.tolist() == [2020]
+    assert middle_error(velocity, 700) < 35 and list_years(velocity) == [2020]
 
 
 @pytest.mark.slow

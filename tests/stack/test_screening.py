@@ -108,7 +108,9 @@ def test_filled_clouds_leave_the_years_right_and_the_users_cube_unchanged(method
     filled = IMAGES.where(~CLOUD, source)
     given = filled.copy(deep=True)
     velocity = gdiv.velocity_from_stack(given, MASKS)
-    assert velocity.annual_vx.isel(MIDDLE).mean(("y", "x")).values == pytest.approx(40, abs=2)
+    assert gdiv.annual_velocity(velocity).vx.isel(MIDDLE).mean(("y", "x")).values == pytest.approx(
+        40, abs=2
+    )
     assert "parts of 4 scenes" in velocity.notes and "2021-07-20" in velocity.notes
     xr.testing.assert_identical(given, filled)
 

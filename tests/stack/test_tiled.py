@@ -49,6 +49,7 @@ def test_tiles_equal_the_whole_map(solved):
     folder, lazy, whole = solved
     assert lazy.vx.chunks and lazy.rio.crs == whole.rio.crs
     xr.testing.assert_allclose(lazy, whole)
+    xr.testing.assert_allclose(*map(gdiv.annual_velocity, (lazy, whole)))
     for name, value in whole.attrs.items():
         assert lazy.attrs[name] == (value if isinstance(value, str) else pytest.approx(value, 1e-4))
     assert not (folder / "v.zarr" / "vx" / "0.3").exists()
@@ -117,9 +118,9 @@ def test_the_command_writes_the_same_files_through_a_store(tmp_path, monkeypatch
     assert {path.name for path in large.iterdir()} == {path.name for path in small.iterdir()}
     for name in ("velocity.zarr", "years.zarr"):
         found, expected = (xr.open_zarr(each / name) for each in (large, small))
-        if "glacier_speed" in found:  # it is the mean of every second pixel
-            xr.testing.assert_allclose(found.glacier_speed, expected.glacier_speed, rtol=0.002)
-            del found["glacier_speed"], expected["glacier_speed"]
+        if name == "velocity.zarr":  # the series is the mean of every second pixel
+            series = (gdiv.annual_velocity(each).glacier_speed for each in (found, expected))
+            xr.testing.assert_allclose(*series, rtol=0.002)
         xr.testing.assert_allclose(found, expected, atol=1e-3)
         assert found.attrs.keys() == expected.attrs.keys() and found.vx.attrs == expected.vx.attrs
     for path in small.glob("*.tif"):

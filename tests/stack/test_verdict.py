@@ -33,7 +33,8 @@ def test_no_result_leaves_no_trusted_vector(tmp_path, monkeypatch, is_stored, fi
     cube = make_cube(masked=False)
     velocity = gdiv.velocity_from_stack(cube, store=store, fill=fill).load()
     assert velocity.verdict and velocity.v_trend.isnull().all()
-    assert not is_trusted(velocity["flags"]).any() and not is_trusted(velocity.annual_flags).any()
+    assert not is_trusted(velocity["flags"]).any()
+    assert not is_trusted(gdiv.annual_velocity(velocity)["flags"]).any()
     assert velocity.vx[40:56, 40:70].notnull().all() == fill
     assert (has_flag(velocity["flags"], "no_vector") == velocity.vx.isnull()).all()
 

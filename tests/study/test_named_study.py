@@ -12,6 +12,7 @@ from small_world import write_scenes
 from gdiv.base.errors import StudyError
 from gdiv.catalog import load_catalog
 from gdiv.command import main
+from gdiv.maps.years import list_years
 from gdiv.study import story
 from gdiv.study.claims import read_claims
 from gdiv.study.footprint import count_study_threads
@@ -32,7 +33,7 @@ def test_a_name_is_enough_and_other_years_leave_no_stale_number(small_world, tmp
     assert main([*command, "-p", "joint_steps=120"]) == 0
     product = xr.open_zarr(run / "products" / "velocity.zarr", consolidated=False).load()
     assert float(product.vx.where(product["flags"] == 0).median()) == pytest.approx(40, rel=0.1)
-    assert list(product.year) == [2020, 2021, 2022] and product.attrs["synthetic"]
+    assert list_years(product) == [2020, 2021, 2022] and product.attrs["synthetic"]
 
     given = {"glacier": "Zongo", "profile": "smoke", "workspace": str(run), "years": "2020 2022"}
     with pytest.raises(StudyError, match="years changed; run notebook 01"):

@@ -10,6 +10,7 @@ from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.map_data import EMPTY
 from gdiv.figures.report.markup import Html, join, tag, to_base64
 from gdiv.maps.field import Field, Points
+from gdiv.maps.years import list_years
 from gdiv.pixels.arrays import Image
 
 #: Distance between the rings, and their radius, pixels.
@@ -48,8 +49,10 @@ def follow_ice(field: Field, summers: xr.DataArray) -> Points:
     every = slice(RING_STEP // 2, None, RING_STEP)
     grid = np.stack(np.meshgrid(summers.x[every], summers.y[every]), -1).reshape(-1, 2)
     places = [grid[field.nearest(field.measured, grid)]]
-    annual = np.stack([field.read("annual_vx"), field.read("annual_vy")], 1)
-    by_year = dict(zip(field.dataset.year.values.tolist(), annual, strict=True))
+    by_year = {
+        year: np.stack([field.read(f"vx_{year}"), field.read(f"vy_{year}")])
+        for year in list_years(field.dataset)
+    }
     intervals = np.diff(summers.time.values) / pd.Timedelta(days=DAYS_PER_YEAR)
     for year, interval in zip(summers.season.values[1:], intervals, strict=True):
         own = by_year.get(year, field.vectors)

@@ -18,7 +18,8 @@ from gdiv.figures.report.context import Context
 from gdiv.maps.along_line import sample_profile
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.main_branch import find_centreline
-from gdiv.maps.periods import is_stack, with_own_period
+from gdiv.maps.periods import with_own_period
+from gdiv.maps.years import is_stack
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.stac_items import NOTICE
 

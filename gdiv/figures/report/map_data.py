@@ -16,8 +16,9 @@ from gdiv.figures.report.markup import to_base64
 from gdiv.maps.export import MAX_PACKED
 from gdiv.maps.field import Field
 from gdiv.maps.flags import DOUBTS, FLAGS
-from gdiv.maps.periods import format_period, is_stack
+from gdiv.maps.periods import format_period
 from gdiv.maps.products import CHANGE_LAYERS, FILL
+from gdiv.maps.years import is_stack, join_years
 from gdiv.pixels.arrays import Image, Mask
 
 #: Most numbers in all layers. They take 3.7 MB, which keeps the whole report below 10 MB.
@@ -30,10 +31,8 @@ EMPTY = 228
 #: Longitudes and latitudes are interpolated between this many nodes per side.
 NODES = 17
 #: Maps that the page reads, where a velocity has them.
-LAYERS = (
-    "v", "vx", "vy", "v_error", "flags", *CHANGE_LAYERS,
-    "annual_v", "annual_v_error", "annual_v_change_error", "annual_flags",
-)  # fmt: skip
+LAYERS = ("v", "vx", "vy", "v_error", "flags", *CHANGE_LAYERS)
+YEARLY = ("v", "v_error", "v_change_error", "flags")
 #: Layers to choose from: label, unit and colours.
 VIEWS = {
     "v": ("Speed", "m/yr", SPEED),
@@ -51,13 +50,16 @@ def collect_map(
 ) -> dict[str, Any]:
     """Collect the data of ``map.js``. Positions count pixels from the upper left corner."""
     velocity = field.dataset
-    names = [name for name in LAYERS if name in velocity and velocity[name].notnull().any()]
-    maps = sum(velocity[name].size for name in names) // field.ice.size
+    annual = join_years(velocity, YEARLY) if is_stack(velocity) else xr.Dataset()
+    shown = {name: velocity[name] for name in LAYERS if name in velocity}
+    shown |= {f"annual_{name}": annual[name] for name in YEARLY if name in annual}
+    names = [name for name, layer in shown.items() if layer.notnull().any()]
+    maps = sum(shown[name].size for name in names) // field.ice.size
     step = _choose_step(field.ice, maps, max_side)
     # Each cell shows the pixel in its middle, so that its numbers are those of the product.
     every = slice(step // 2, None, step)
     ice = field.ice[every, every]
-    layers = {name: velocity[name].values[..., every, every][..., ice] for name in names}
+    layers = {name: shown[name].values[..., every, every][..., ice] for name in names}
     line = np.empty((0, 2)) if centreline is None else np.array(centreline.iloc[0].coords)
     rows, columns = field.to_pixels(line)
     return {
@@ -69,7 +71,7 @@ def collect_map(
         "fill": FILL,
         "layers": {name: _pack(name, values) for name, values in layers.items()},
         "views": [_describe_view(name, layers) for name in VIEWS if name in layers],
-        "years": _describe_years(velocity),
+        "years": _describe_years(annual),
         "doubts": [(FLAGS[name], label) for name, label in DOUBTS.items()],
         "line": (np.stack([columns, rows], 1) + 0.5).round(1).tolist(),
         "degrees": _locate_nodes(field),
@@ -106,13 +108,13 @@ def _describe_view(name: str, layers: dict[str, Image]) -> dict[str, Any]:
     return {"name": name, "label": label, "unit": unit, **scale}
 
 
-def _describe_years(velocity: xr.Dataset) -> list[dict[str, Any]]:
-    if not is_stack(velocity):
+def _describe_years(annual: xr.Dataset) -> list[dict[str, Any]]:
+    if "year" not in annual.dims:
         return []
-    starts, ends = (pd.DatetimeIndex(velocity[name].values) for name in ("start", "end"))
+    starts, ends = (pd.DatetimeIndex(annual[name].values) for name in ("start", "end"))
     return [
         {"year": int(year), "period": format_period(start, end)}
-        for year, start, end in zip(velocity.year.values, starts, ends, strict=True)
+        for year, start, end in zip(annual.year.values, starts, ends, strict=True)
     ]
 
 

@@ -6,7 +6,7 @@ from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
 from gdiv.figures.report.contents import Contents
 from gdiv.figures.report.markup import Html, bullets, join, tag
-from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.years import REPEATS_LABEL
 
 PAPER = (
     "Tlhomole, J. B., Piggott, M. D. and Hughes, G. O. (2023). Deep Glacier Image Velocimetry: "

@@ -20,8 +20,9 @@ from gdiv.figures.report.markup import (
 from gdiv.maps.areas import average_years, states_change
 from gdiv.maps.flags import HALF, describe_doubts, share_flagged
 from gdiv.maps.headline import MOSTLY_DOUBTED, find_headline, format_value
-from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period, is_stack
+from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period
 from gdiv.maps.standard_errors import median_resolution
+from gdiv.maps.years import is_stack, list_years
 
 SYNTHETIC = "The images are synthetic. These numbers describe no real glacier."
 STEADY = (
@@ -122,7 +123,7 @@ def compare_maps(contents: Contents) -> Html:
 def show_change(contents: Contents) -> Html:
     """Show the years and the trend of a stack."""
     velocity, pictures = contents.velocity, contents.pictures
-    if not is_stack(velocity) or velocity.sizes["time"] < 2 or velocity.attrs.get("verdict"):
+    if len(list_years(velocity)) < 2 or velocity.attrs.get("verdict"):
         return Html()
     rows = [
         (

@@ -49,8 +49,8 @@ class StudyProducts(StudyFigures):
             From `gdiv.study.annual.stack_product`.
         """
         from gdiv.maps.tiled import StoredMap
+        from gdiv.maps.years import annual_velocity
         from gdiv.stack.checkpoints import CHECKPOINTS
-        from gdiv.stack.product import annual_velocity
         from gdiv.study.job import JOINED, Solved, remove_checkpoints, write_stack  # loads Numba
 
         surveys = compare_with_surveys(

@@ -6,6 +6,7 @@ import xarray as xr
 from gdiv.maps.field import find_ice
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.tiled import blank_of, list_maps
+from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Mask
 from gdiv.stack.statement import Errors, relative_to_speed, with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, withhold_motion
@@ -38,5 +39,5 @@ def _bound_errors(velocity: xr.Dataset, ice: Mask) -> Errors:
     def relative(layer: xr.DataArray) -> float:
         return relative_to_speed(layer.values[trusted], speed)
 
-    periods = np.array([relative(year) for year in velocity.annual_v_change_error])
+    periods = np.array([relative(year.v_change_error) for year in each_year(velocity)])
     return Errors(periods, relative(velocity.v_trend_error), relative(velocity.v_seasonal_error))

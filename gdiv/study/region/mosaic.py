@@ -19,6 +19,7 @@ from gdiv.maps.tiled import (
     list_tiles,
     write_tiles,
 )
+from gdiv.maps.years import without_years
 from gdiv.pixels.arrays import Series
 from gdiv.pixels.windows import Window, meet, overlap, within
 from gdiv.scenes.grid import with_crs
@@ -38,7 +39,7 @@ class Lattice(NamedTuple):
 
 def open_mean(path: Path) -> xr.Dataset:
     """Open a stack lazily, without its years: their dates differ between glaciers."""
-    return StoredMap(path).dataset.drop_dims("time")
+    return without_years(StoredMap(path).dataset)
 
 
 def lattice_of(velocity: xr.Dataset) -> Lattice:

@@ -38,12 +38,12 @@ VERSIONS = {
     "02": "4",
     "03": "10",
     "04": "8",
-    "05": "12",
+    "05": "13",
     "06": "9",
     "07": "7",
     "08": "6",
     "09": "5",
-    "11": "20",
+    "11": "21",
 }
 #: Inputs that are neither results nor settings.
 FILES = (PIXELS, *COMPANIONS)

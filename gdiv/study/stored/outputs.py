@@ -20,14 +20,14 @@ from dask.base import tokenize
 
 from gdiv.base.errors import StudyError, listed
 from gdiv.base.escaping import escape_file_name, write_csv
-from gdiv.base.formats import FORMAT_KEY, format_of
+from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import locked, remove, remove_parts, replacing, write_json
 from gdiv.figures.report import COMPANIONS, REPORT as REPORT
 from gdiv.figures.report.context import Context as Context
 from gdiv.maps.export import PRODUCT_FILES, write_product, write_zarr
-from gdiv.maps.periods import is_stack
 from gdiv.maps.targets import TARGETS
 from gdiv.maps.ticoi import years_as_cube
+from gdiv.maps.years import is_stack
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import describe_damage, find_damage, measure_size
 from gdiv.study.stored.run_record import UNFINISHED, read_sealed, write_sealed
@@ -80,7 +80,7 @@ def save_velocity(
         return lambda path: path.write_bytes(as_png(plot(image=context.image), velocity, DPI))
 
     marks = _marks(velocity)
-    summary = summary | marks | {FORMAT_KEY: str(format_of(velocity.attrs))}
+    summary = summary | marks | {FORMAT_KEY: str(FORMAT)}
     writers: dict[str, Writer] = {"summary.json": partial(write_json, content=summary)}
     content: list[object] = [summary]
     for name, each in (further or {}).items():

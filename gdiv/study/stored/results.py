@@ -111,7 +111,7 @@ RESULTS = (
     Result("mosaic-paper-*", "dataset", "06", ("vx", "vy", "v", "count")),
     Result("surveys", "table", "06", ("name", "measured", "estimated", "difference", "matcher")),
     Result("recipe-scores", "table", "06", ("method", "rmse", "misfit")),
-    Result("stack", "dataset", "11", (*_ASSESSED, "annual_vx", "annual_vy")),
+    Result("stack", "dataset", "11", _ASSESSED),
     Result("front-page", "json", "11"),
 )
 

@@ -13,7 +13,7 @@ from gdiv.figures.report.map_data import collect_map
 from gdiv.figures.report.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
 from gdiv.figures.report.page import SECTIONS, join_sections, write_page
 from gdiv.figures.report.sections import list_surveys, state_verdict
-from gdiv.stack.product import annual_velocity
+from gdiv.maps.years import annual_velocity
 from gdiv.study.answer import ADVICE, STACK, list_claims
 from gdiv.study.job import remove_checkpoints
 from gdiv.study.runner.execution import read_notebook

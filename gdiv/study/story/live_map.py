@@ -13,8 +13,7 @@ from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
 from gdiv.figures.method_names import method_label
 from gdiv.figures.panels import MOVING_FRACTION, SPEED, VERMILION
 from gdiv.maps.flags import is_trusted
-from gdiv.maps.periods import is_stack
-from gdiv.stack.product import annual_velocity
+from gdiv.maps.years import annual_velocity, is_stack
 from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS
 from gdiv.study.story.pictures import list_surveyed
 from gdiv.study.study import Study

@@ -8,7 +8,7 @@ import xarray as xr
 from gdiv.checks.real_data.gps import GROUPS
 from gdiv.checks.sites import average_residuals, compare_with_sites
 from gdiv.figures.stakes import plot_stakes
-from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.years import REPEATS_LABEL
 from gdiv.paper import average_pairs
 from gdiv.study.costs import LARGE
 from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS, paper_stakes

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from gdiv.maps.export import PRODUCT_FILES, write_geotiffs, write_product, write_zarr
 from gdiv.maps.periods import with_own_period
+from gdiv.maps.years import annual_velocity
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
-from gdiv.stack.product import annual_velocity
 from gdiv.study.costs import LARGE
 from gdiv.study.published import JOINT
 from gdiv.study.stored.replaced import Replaced

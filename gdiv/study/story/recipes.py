@@ -8,7 +8,7 @@ import xarray as xr
 from gdiv.checks.mosaics import compare_with_truth, score_intervals, true_mosaic
 from gdiv.checks.stakes import compare_with_surveys, score_matchers
 from gdiv.maps.flags import is_trusted
-from gdiv.maps.products import REPEATS_LABEL
+from gdiv.maps.years import REPEATS_LABEL
 from gdiv.paper import average_pairs
 from gdiv.raft.joint_labels import Labels
 from gdiv.study.annual import solve_labels

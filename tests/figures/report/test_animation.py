@@ -13,6 +13,7 @@ from gdiv.figures.report.context import Context
 from gdiv.figures.report.excerpt import clearest_summers
 from gdiv.figures.report.page import write_report
 from gdiv.maps.field import Field
+from gdiv.maps.years import list_year_maps
 
 pytestmark = pytest.mark.slow
 
@@ -27,7 +28,7 @@ def solved():
 @pytest.mark.parametrize("factor", [1, 0.7])
 def test_rings_keep_their_texture_only_at_the_true_speed(solved, factor):
     stack, summers = solved
-    field = Field(stack.assign(annual_vx=factor * stack.annual_vx))
+    field = Field(stack.assign(factor * stack[list_year_maps(stack, ["vx"])]))
     seen = np.array(list(map(field.sample, summers.values, follow_ice(field, summers))))
     first, _, last = seen[:, np.isfinite(seen).all(0)]
     assert (np.corrcoef(first, last)[0, 1] > 0.5) == (factor == 1)

@@ -10,6 +10,7 @@ import pytest
 from browsing import needs_chromium, watch_page
 from core_install import BLOCK
 from known_flow import CENTRE, make_channel, make_flow, with_years
+from yearly_maps import with_time_axis
 
 from gdiv.figures.report import COMPANIONS
 from gdiv.study.stored.outputs import Context, check_outputs, save_product
@@ -23,7 +24,7 @@ TEXT = "Glacier d'Été </script><i>A & B</i> $name $\\x$"
 def folder(tmp_path_factory):
     folder = tmp_path_factory.mktemp("report")
     stack = with_years(make_flow(lambda x, y: (40 + 10 * np.sign(x) + 5 * np.sign(y), 0 * y)))
-    stack.annual_flags[2, :50, 100:] |= 1024
+    stack.flags_2023[:50, 100:] |= 1024
     stack["flags"][:, 80:120] |= 1024  # the middle of the centreline
     row = {"name": TEXT, "year": 2021, "measured": 50.0, "estimated": 53.0, "difference": 3.0}
     image = np.random.default_rng(0).random(stack.v.shape)
@@ -93,7 +94,9 @@ def test_without_scripts_the_page_has_its_words_and_still_pictures(folder, brows
 
 def test_a_failed_older_stack_states_no_speed(tmp_path):
     stack = with_years(make_flow(lambda x, y: (0 * x, 0 * y))).assign_attrs(verdict="add scenes")
-    older = stack.drop_vars(["v_trend", "glacier_speed", "annual_v_change_error", "annual_flags"])
+    older = with_time_axis(stack).drop_vars(
+        ["v_trend", "glacier_speed", "annual_v_change_error", "annual_flags"]
+    )
     text = older.gdiv.to_report(tmp_path / "report.html").read_text(encoding="utf-8")
     assert "No result: add scenes." in text and "moves at" not in text
     assert "There is no centreline" in text and "only a part of any change" in text

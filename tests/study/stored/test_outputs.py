@@ -151,7 +151,7 @@ def test_a_failed_write_leaves_no_cut_file_and_keeps_the_earlier_result(folder, 
 
 
 def test_every_fault_of_a_stack_is_named_and_repaired(scenes, folder, velocity, capsys):
-    flip_bit(next((folder / "velocity.zarr" / "annual_vx").glob("0*")))
+    flip_bit(next((folder / "velocity.zarr" / "vx_2021").glob("0*")))
     flip_bit(folder / "vx.tif")
     truncate(folder / "summary.json")
     (folder / "map.png").unlink()

@@ -1,0 +1,250 @@
+"""The years of a stack, which are plain maps beside its mean.
+
+A velocity has no dimension but ``y`` and ``x``. The speed of 2019 is ``v_2019``, and its dates are
+attributes of that map. A mask or a clip therefore applies to the years too, and no selection can
+give the mean the dates of one year. `annual_velocity` arranges the years along a dimension.
+"""
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+import numpy as np
+import pandas as pd
+import xarray as xr
+from xarray.core import indexing
+
+from gdiv.base.errors import InputError
+from gdiv.maps.migration import GLACIER_SPEEDS, has_time_axis, require_all_years, split_time_axis
+from gdiv.maps.periods import own_periods, with_own_period
+from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
+from gdiv.pixels.arrays import Series
+
+#: Maps that a stack has for each year.
+ANNUAL = ("vx", "vy", "v", "vx_error", "vy_error", "v_error", "v_change_error", "count", "flags")
+#: Map of a joint RAFT, also for each year, that marks the ice whose vector is the stack's.
+REPEATS_LABEL = "repeats_label"
+#: Name of the map of a year, such as ``vx_error_2019``.
+DATED_NAME = re.compile(rf"({'|'.join([*ANNUAL, REPEATS_LABEL])})_(\d{{4}})")
+#: Attributes of such a map with the start and the end of its year.
+DATES = ("date_start", "date_end")
+#: Encodings that remain true when maps are joined; those of packing and chunks do not.
+JOINED_ENCODINGS = ("grid_mapping",)
+
+
+def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
+    """Arrange the years of a stack along the dimension ``year``.
+
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        From `velocity_from_stack` or `velocity_from_raft`, its profile, or its store of any
+        release. The years of a lazy velocity are lazy.
+
+    Returns
+    -------
+    xarray.Dataset
+        ``vx``, ``vy``, ``v``, their errors, ``count`` and ``flags`` along ``year``, that in which
+        the later summer ends, with the mean dates ``start`` and ``end`` of both summers. A year has
+        no value where no pair measured it. Compare years by ``v_change_error``, which leaves out
+        the errors that they share. ``glacier_speed`` and ``glacier_speed_error`` are the mean of
+        all trusted ice that was solved, and its error of change.
+
+    Raises
+    ------
+    InputError
+        If the velocity has no years.
+
+    Examples
+    --------
+    >>> annual = gdiv.annual_velocity(gdiv.velocity_from_stack(cube))  # doctest: +SKIP
+    >>> annual.sel(year=2021).gdiv.plot_map()  # doctest: +SKIP
+    """
+    if not is_stack(velocity):
+        if own_periods(velocity) is not None and "year" in velocity.coords:
+            return velocity  # the years of a stack already
+        raise InputError(
+            "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
+        )
+    annual = join_years(velocity, [*ANNUAL, REPEATS_LABEL])
+    if length := stated_length(velocity):
+        annual.attrs[CORRELATION_LENGTH] = length
+    return annual
+
+
+def is_stack(velocity: xr.Dataset) -> bool:
+    """Check whether a velocity has years beside its mean."""
+    return has_time_axis(velocity) or bool(_name_maps(velocity))
+
+
+def list_years(velocity: xr.Dataset) -> list[int]:
+    """List the years of a stack, or of a result of `annual_velocity`; other maps have none."""
+    if "year" in velocity.coords:
+        return list(velocity["year"].values.ravel().tolist())
+    return list(_name_maps(velocity))
+
+
+def list_year_maps(velocity: xr.Dataset, names: Sequence[str] | None = None) -> list[str]:
+    """List the variables of all years, or those such as ``v_2019`` for `names` such as ``v``."""
+    return [
+        stored
+        for maps in _name_maps(velocity).values()
+        for name, stored in maps.items()
+        if names is None or name in names
+    ]
+
+
+def _name_maps(velocity: xr.Dataset) -> dict[int, dict[str, str]]:
+    """Find the variable of each map of each year. Without dates, maps are not those of a year."""
+    names: dict[int, dict[str, str]] = {}
+    dated = set()
+    for stored, variable in velocity.variables.items():
+        if match := DATED_NAME.fullmatch(str(stored)):
+            year = int(match[2])
+            names.setdefault(year, {})[match[1]] = match[0]
+            if variable.attrs.keys() >= set(DATES):
+                dated.add(year)
+    return {year: names[year] for year in sorted(dated)}
+
+
+def upgrade(velocity: xr.Dataset) -> xr.Dataset:
+    """Give a velocity of an earlier format today's form; lazily, and without a copy."""
+    require_all_years(velocity)
+    return _without_time_axis(velocity)
+
+
+def _without_time_axis(velocity: xr.Dataset) -> xr.Dataset:
+    return with_years(*split_time_axis(velocity)) if has_time_axis(velocity) else velocity
+
+
+def without_years(velocity: xr.Dataset) -> xr.Dataset:
+    """Select the mean of a stack, with its other maps; any other velocity stays whole."""
+    velocity = upgrade(velocity)
+    return velocity.drop_vars(list_year_maps(velocity))
+
+
+def each_year(velocity: xr.Dataset) -> list[xr.Dataset]:
+    """Split off the years of a stack, each in the form of `select_year`; no map is copied."""
+    velocity = _without_time_axis(velocity)
+    return [_read_year(velocity, year, names) for year, names in _name_maps(velocity).items()]
+
+
+def select_year(velocity: xr.Dataset, year: int) -> xr.Dataset:
+    """Select ``vx`` and the other maps of one of `list_years`.
+
+    They have the coordinates ``year``, ``start`` and ``end``, and a title with these dates.
+    """
+    velocity = _without_time_axis(velocity)
+    if names := _name_maps(velocity):
+        return _read_year(velocity, year, names[year])
+    index = list_years(velocity).index(year)
+    return with_own_period(velocity.isel(dict.fromkeys(velocity["year"].dims, index)))
+
+
+def _read_year(velocity: xr.Dataset, year: int, names: dict[str, str]) -> xr.Dataset:
+    # Readers that do not decode all coordinates leave the CRS among the variables.
+    velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
+    own = velocity[list(names.values())].rename({stored: name for name, stored in names.items()})
+    own = own.copy()
+    stated: dict[str, Any] = {}
+    for name in names:
+        attributes = own.variables[name].attrs
+        stated |= {key: attributes.pop(key) for key in DATES + GLACIER_SPEEDS if key in attributes}
+        if "long_name" in attributes:
+            attributes["long_name"] = attributes["long_name"].removesuffix(f" in {year}")
+    start, end = (np.datetime64(stated.pop(key), "ns") for key in DATES)
+    own = own.assign_coords(year=np.int32(year), start=start, end=end)
+    return with_own_period(own).assign_attrs(stated)
+
+
+def with_years(mean: xr.Dataset, years: Iterable[xr.Dataset]) -> xr.Dataset:
+    """Put the maps of some years beside their mean; the inverse of `each_year`."""
+    maps = {}
+    for own in years:
+        year = int(own["year"])
+        ends = (pd.Timestamp(own[name].values[()]).isoformat() for name in ("start", "end"))
+        dates = dict(zip(DATES, ends, strict=True))
+        for name in map(str, own.data_vars):
+            layer = own.variables[name].copy(deep=False)
+            layer.attrs |= dates | {"long_name": f"{layer.attrs.get('long_name', name)} in {year}"}
+            if name == "v":
+                layer.attrs |= {key: own.attrs[key] for key in GLACIER_SPEEDS if key in own.attrs}
+            maps[f"{name}_{year}"] = layer
+    return mean.assign(maps)
+
+
+def change_maps(velocity: xr.Dataset, change: Callable[[xr.Dataset], xr.Dataset]) -> xr.Dataset:
+    """Apply a function of one period to the mean and to each year of a velocity."""
+    return with_years(change(without_years(velocity)), map(change, each_year(velocity)))
+
+
+def with_glacier_speeds(velocity: xr.Dataset, speeds: Series, errors: Series) -> xr.Dataset:
+    """State the mean speed of each year and its error of change (m/yr), unless they are NaN."""
+    velocity = velocity.copy()
+    for year, *numbers in zip(list_years(velocity), speeds, errors, strict=True):
+        attributes = velocity.variables[f"v_{year}"].attrs
+        for key, number in zip(GLACIER_SPEEDS, numbers, strict=True):
+            attributes.pop(key, None)
+            if np.isfinite(number):  # the JSON of Zarr's attributes has no NaN
+                attributes[key] = float(np.float32(number))
+    return velocity
+
+
+def join_years(velocity: xr.Dataset, names: Iterable[str]) -> xr.Dataset:
+    """Arrange some maps of a stack as `annual_velocity` does, if all its years have them."""
+    years = each_year(velocity)
+    labels, start, end = (
+        np.array([own[name].values for own in years]) for name in ("year", "start", "end")
+    )
+    coordinates = {
+        "year": ("year", labels, {"long_name": "year"}),
+        "start": ("year", start, {"long_name": "start of the period"}),
+        "end": ("year", end, {"long_name": "end of the period"}),
+        "time": ("year", start + (end - start) / 2, {"standard_name": "time", "axis": "T"}),
+    }
+    layers: dict[str, Any] = {
+        name: _join_maps([own.variables[name] for own in years])
+        for name in names
+        if all(name in own for own in years)
+    }
+    texts = "mean speed of the trusted ice", "its error of change"
+    if any(GLACIER_SPEEDS[0] in own.attrs for own in years):
+        for key, text in zip(GLACIER_SPEEDS, texts, strict=True):
+            numbers = np.array([own.attrs.get(key, np.nan) for own in years], np.float32)
+            layers[key] = "year", numbers, {"units": "meter/year", "long_name": text}
+    grid = years[0].drop_vars([*years[0].data_vars, "year", "start", "end"])
+    annual = grid.assign_coords(coordinates).assign(layers)
+    annual.attrs = velocity.attrs
+    return with_own_period(annual)
+
+
+def _join_maps(maps: Sequence[xr.Variable]) -> xr.Variable:
+    first = maps[0]
+    maps = [each.transpose(*first.dims) for each in maps]
+    if any(each.chunks or each._in_memory for each in maps):
+        joined = xr.Variable.concat(maps, "year")
+    else:  # xarray would read all of a file that was opened without Dask
+        lazy = indexing.CopyOnWriteArray(indexing.LazilyIndexedArray(_UnreadYears(maps)))
+        joined = xr.Variable(("year", *first.dims), lazy, first.attrs)
+    joined.encoding = {key: first.encoding[key] for key in JOINED_ENCODINGS & first.encoding.keys()}
+    return joined
+
+
+class _UnreadYears(xr.backends.BackendArray):
+    """Maps in a file as one array, of which only the indexed part is read."""
+
+    def __init__(self, maps: Sequence[xr.Variable]) -> None:
+        self._maps = maps
+        self.shape = (len(maps), *maps[0].shape)
+        self.dtype = np.result_type(*(each.dtype for each in maps))
+
+    def __getitem__(self, key: Any) -> Any:
+        support = indexing.IndexingSupport.BASIC
+        return indexing.explicit_indexing_adapter(key, self.shape, support, self._read)
+
+    def _read(self, key: tuple[Any, ...]) -> Any:
+        years, pixels = key[0], key[1:]
+        if not isinstance(years, slice):
+            return self._maps[years][pixels].values.astype(self.dtype, copy=False)
+        parts = [each[pixels].values for each in self._maps[years]]
+        return np.array(parts, self.dtype).reshape(len(parts), *self._maps[0][pixels].shape)
