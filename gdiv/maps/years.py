@@ -48,7 +48,7 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
         the later summer ends, with the mean dates ``start`` and ``end`` of both summers. A year has
         no value where no pair measured it. Compare years by ``v_change_error``, which leaves out
         the errors that they share. ``glacier_speed`` and ``glacier_speed_error`` are the mean of
-        all trusted ice that was solved, and its error of change.
+        all trusted ice that was solved, and its error of change; NaN if the stack states none.
 
     Raises
     ------
@@ -208,10 +208,9 @@ def join_years(velocity: xr.Dataset, names: Iterable[str]) -> xr.Dataset:
         if all(name in own for own in years)
     }
     texts = "mean speed of the trusted ice", "its error of change"
-    if any(GLACIER_SPEEDS[0] in own.attrs for own in years):
-        for key, text in zip(GLACIER_SPEEDS, texts, strict=True):
-            numbers = np.array([own.attrs.get(key, np.nan) for own in years], np.float32)
-            layers[key] = "year", numbers, {"units": "meter/year", "long_name": text}
+    for key, text in zip(GLACIER_SPEEDS, texts, strict=True):
+        numbers = np.array([own.attrs.get(key, np.nan) for own in years], np.float32)
+        layers[key] = "year", numbers, {"units": "meter/year", "long_name": text}
     grid = years[0].drop_vars([*years[0].data_vars, "year", "start", "end"])
     annual = grid.assign_coords(coordinates).assign(layers)
     annual.attrs = velocity.attrs

@@ -51,4 +51,4 @@ def test_one_year_that_an_earlier_release_stored_with_its_own_mean_opens(tmp_pat
 def test_a_masked_stack_loses_only_the_series_of_all_its_ice():
     stack = with_time_axis(with_years(make_channel()))
     annual = gdiv.annual_velocity(stack.where(stack.v > 45))
-    assert "glacier_speed" not in annual and annual.v.min() > 0.8 * 45
+    assert annual.glacier_speed.isnull().all() and annual.v.min() > 0.8 * 45

@@ -35,7 +35,9 @@ def test_no_year_can_be_selected_from_the_mean():
 
 def test_the_years_return_as_they_were_given():
     annual = gdiv.annual_velocity(make_stack())
-    xr.testing.assert_equal(annual.drop_vars("time"), make_years())
+    xr.testing.assert_equal(
+        annual.drop_vars(["time", "glacier_speed", "glacier_speed_error"]), make_years()
+    )
     assert annual.v.attrs == make_years().v.attrs and annual.rio.crs == 32632
     assert str(annual.time.values[0])[:10] == "2021-02-13"
     assert gdiv.annual_velocity(annual) is annual
