@@ -20,12 +20,12 @@ from servers import Archive, print_traffic
 
 from gdiv import load_catalog
 from gdiv.base.files import read_record
+from gdiv.base.installation import environment
 from gdiv.base.parallel import VARIABLES
 from gdiv.catalog import Glacier
 from gdiv.command.stake_report import TABLE
 from gdiv.scenes.sensors import CLASSES
 from gdiv.study.by_name import open_glacier
-from gdiv.study.stored.cluster import environment
 
 COLLECTION = "classified"
 #: Folders of the results of both commands.

@@ -27,6 +27,7 @@ from servers import Archive, Traffic, print_traffic, run_servers
 from gdiv import annual_velocity, load_catalog, open_study
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record
+from gdiv.base.installation import environment
 from gdiv.base.safe_writing import write_json
 from gdiv.checks.real_data import gps
 from gdiv.checks.real_data.originals import DataError
@@ -35,7 +36,6 @@ from gdiv.checks.real_data.swiss import CREDIT
 from gdiv.study.claims import read_claims
 from gdiv.study.published import CHAIN, JOINT_MAPS
 from gdiv.study.runner.plan import plan_run
-from gdiv.study.stored.cluster import environment
 from gdiv.study.study import Study
 
 ROOT = Path(__file__).resolve().parent.parent

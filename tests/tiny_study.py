@@ -13,12 +13,12 @@ import yaml
 from rasters import write_geotiff
 
 import gdiv
+from gdiv.base.installation import environment
 from gdiv.base.safe_writing import write_json
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.study import story
 from gdiv.study.runner import run
-from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.results import find_result
 from gdiv.study.stored.workspace import JOURNAL, read_journal
 

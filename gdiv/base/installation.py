@@ -1,9 +1,10 @@
-"""The installed gdiv: its version, its data files and the packages that results depend on."""
+"""The installed gdiv: its version, its data files, its packages and its environment."""
 
 import hashlib
 import os
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import cache
 from importlib import import_module
 from importlib.metadata import PackageNotFoundError, version
@@ -13,6 +14,8 @@ from pathlib import Path
 __version__ = "0.7.0"
 #: Folder of the package.
 PACKAGE = Path(__file__).parents[1]
+#: Environment variable with the path of the user's catalog, inherited by the notebooks' kernels.
+OWN_CATALOG = "GDIV_CATALOG"
 #: Packages whose versions results may depend on.
 PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch")
 
@@ -89,3 +92,22 @@ def versions() -> str:
         with suppress(PackageNotFoundError):
             installed.append(f"{name} {version(name)}")
     return ", ".join(installed)
+
+
+@contextmanager
+def environment(**values: str | None) -> Iterator[None]:
+    """Set environment variables within a block, then restore them; None unsets one."""
+    before = {name: os.environ.get(name) for name in values}
+    _update_environment(values)
+    try:
+        yield
+    finally:
+        _update_environment(before)
+
+
+def _update_environment(values: dict[str, str | None]) -> None:
+    for name, value in values.items():
+        if value is None:
+            os.environ.pop(name, None)
+        else:
+            os.environ[name] = value

@@ -17,15 +17,13 @@ from pydantic_core import ErrorDetails
 from gdiv.base.files import read_text
 from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.home import expand_home
-from gdiv.base.installation import shipped_path
+from gdiv.base.installation import OWN_CATALOG as OWN_CATALOG, shipped_path
 from gdiv.catalog.glacier import CatalogError
 from gdiv.catalog.models import Catalog, Services, Source
 from gdiv.catalog.retired import OF_CATALOG, drop_retired
 
 #: The built-in catalog.
 CATALOG_FILE = shipped_path("data_catalog.yaml")
-#: Environment variable with the path of the user's catalog, inherited by the notebooks' kernels.
-OWN_CATALOG = "GDIV_CATALOG"
 #: Tag of a YAML merge key, ``<<``, whose keys may be overridden.
 MERGE_TAG = "tag:yaml.org,2002:merge"
 

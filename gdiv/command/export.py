@@ -5,27 +5,12 @@ from pathlib import Path
 
 import xarray as xr
 
-from gdiv.base.errors import StudyError, not_writable, short_message
-from gdiv.maps.targets import TARGETS
+from gdiv.base.errors import ForeignFileError, StudyError, not_writable, short_message
+from gdiv.maps import TARGETS
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")
 OPTIONS = ("year", "grid", "crs", "resolution", "dem", "keep_flagged", "overwrite")
-
-
-def add_arguments(parser: argparse.ArgumentParser) -> None:
-    """Declare the arguments of the command."""
-    add = parser.add_argument
-    add("product", help="output folder of gdiv, or a velocity.zarr")
-    add("--for", dest="target", required=True, choices=TARGETS, help="program or format")
-    add("-o", "--output", metavar="PATH", help="file, or folder for QGIS (default: in the product)")
-    add("--year", type=int, help="one year of a stack instead of its mean")
-    add("--grid", metavar="FILE", help="IGM's input.nc, OGGM's gridded_data.nc, or a GeoTIFF")
-    add("--crs", help="projection of the export, such as EPSG:2056")
-    add("--resolution", type=float, metavar="M", help="size of its cells in metres")
-    add("--dem", metavar="FILE", help="elevation model, as the surface for IGM")
-    add("--keep-flagged", action="store_true", help="give a model the vectors in doubt too")
-    add("--overwrite", action="store_true", help="replace an earlier export")
 
 
 def export_product(arguments: argparse.Namespace) -> None:
@@ -40,6 +25,8 @@ def export_product(arguments: argparse.Namespace) -> None:
     options = {name: getattr(arguments, name) for name in OPTIONS}
     try:
         velocity.gdiv.export(arguments.target, path, **options)
+    except ForeignFileError:
+        raise
     except OSError as error:
         raise not_writable(path.parent, error, "-o") from None
     print(f"wrote {path} from {store}", *_advise(arguments, path), sep="\n")

@@ -4,12 +4,14 @@ import argparse
 import re
 from typing import Any
 
-from gdiv.base.installation import __version__
-from gdiv.catalog import OWN_CATALOG
-from gdiv.command import export
-from gdiv.scenes.choose import MAX_SCENES
-from gdiv.study.region.plan import CORE_HOUR, GIGABYTE_MONTH, MIN_AREA
+from gdiv.base.installation import OWN_CATALOG, __version__
+from gdiv.maps import TARGETS
 
+#: Defaults of the library, repeated so that the help loads none of it; a test compares them.
+MAX_SCENES = 30
+MIN_AREA = 1.0
+CORE_HOUR = 0.05
+GIGABYTE_MONTH = 0.023
 EXAMPLES = """\
 examples:
   any glacier, from a public archive; also by RGI identifier or LON,LAT
@@ -79,7 +81,7 @@ def make_parser() -> argparse.ArgumentParser:
     pair = commands.add_parser(
         "pair", help="compute the velocity between two images of any target and sensor"
     )
-    export.add_arguments(
+    _add_export_options(
         commands.add_parser("export", help="write a velocity for netCDF, IGM, OGGM or QGIS")
     )
     sample = commands.add_parser("sample", help="write synthetic or real scenes, to try gdiv stack")
@@ -148,7 +150,7 @@ def make_parser() -> argparse.ArgumentParser:
         command.add_argument(
             "--overwrite",
             action="store_true",
-            help="discard the results that are replaced; by default they are kept in replaced/",
+            help="discard gdiv's earlier results; by default they are kept in replaced/",
         )
     add_region_options(region)
     _add_catalog_option(parser, default=None)
@@ -169,8 +171,12 @@ def _add_text(command: argparse.ArgumentParser, option: str, metavar: str, meani
     command.add_argument(option, default="", metavar=metavar, help=meaning)
 
 
-def _add_seasons(command: argparse.ArgumentParser, meaning: str) -> None:
+def _add_years(command: argparse.ArgumentParser, meaning: str) -> None:
     command.add_argument("--years", type=int, nargs=2, metavar=("FIRST", "LAST"), help=meaning)
+
+
+def _add_seasons(command: argparse.ArgumentParser, meaning: str) -> None:
+    _add_years(command, meaning)
     command.add_argument(
         "--season",
         nargs=2,
@@ -204,6 +210,20 @@ def _add_glacier_options(command: argparse.ArgumentParser) -> None:
     _add_text(command, "--stakes", "FILE", "stakes or GPS to compare each year with")
     _add_solver_options(command)
     _add_shared_options(command, output="")
+
+
+def _add_export_options(command: argparse.ArgumentParser) -> None:
+    add = command.add_argument
+    add("product", help="output folder of gdiv, or a velocity.zarr")
+    add("--for", dest="target", required=True, choices=TARGETS, help="program or format")
+    add("-o", "--output", metavar="PATH", help="file, or folder for QGIS (default: in the product)")
+    add("--year", type=int, help="one year of a stack instead of its mean")
+    add("--grid", metavar="FILE", help="IGM's input.nc, OGGM's gridded_data.nc, or a GeoTIFF")
+    add("--crs", help="projection of the export, such as EPSG:2056")
+    add("--resolution", type=float, metavar="M", help="size of its cells in metres")
+    add("--dem", metavar="FILE", help="elevation model, as the surface for IGM")
+    add("--keep-flagged", action="store_true", help="keep the vectors in doubt too")
+    add("--overwrite", action="store_true", help="replace an earlier export")
 
 
 def _add_catalog_option(command: argparse.ArgumentParser, default: str | None) -> None:
@@ -383,6 +403,7 @@ def add_pair_options(command: argparse.ArgumentParser) -> None:
 def add_stack_options(command: argparse.ArgumentParser) -> None:
     """Add the options of a stack."""
     command.add_argument("folder", metavar="FOLDER", help="folder of scenes, as for gdiv items")
+    _add_years(command, "first and last season; default: all")
     _add_text(
         command,
         "--outline",

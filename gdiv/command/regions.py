@@ -12,6 +12,7 @@ from gdiv.base.errors import StudyError, counted
 from gdiv.base.escaping import write_csv
 from gdiv.base.files import read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.installation import environment
 from gdiv.base.safe_writing import remove_parts, replacing
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.catalog.glacier import MONTH_DAY
@@ -28,7 +29,7 @@ from gdiv.study.region.plan import (
     summarise_plan,
 )
 from gdiv.study.runner.freshness import hash_content
-from gdiv.study.stored.cluster import connect, environment, use_cluster
+from gdiv.study.stored.cluster import connect, use_cluster
 from gdiv.study.stored.outputs import holding
 from gdiv.study.stored.replaced import Replaced
 

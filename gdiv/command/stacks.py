@@ -16,9 +16,10 @@ from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.step_reports import show_progress
 from gdiv.maps.field import Field
-from gdiv.scenes.folder import OTHER_BAND, Folder
-from gdiv.scenes.folder_items import format_fates
-from gdiv.scenes.folder_stack import open_folder
+from gdiv.scenes.companions import find_companion
+from gdiv.scenes.folder import OTHER_BAND, UNUSED_MASK, Folder
+from gdiv.scenes.folder_items import USES, format_fates
+from gdiv.scenes.folder_stack import OTHER_YEAR, open_folder
 from gdiv.scenes.grid import grid_crs, with_crs
 from gdiv.scenes.listing import LEFT_OUT
 from gdiv.stack.summary import format_stack
@@ -38,6 +39,21 @@ from gdiv.study.stored.replaced import Replaced
 #: File with the verdict on each scene of an archive, and its columns.
 SCENES = "scenes_used.csv"
 COLUMNS = ["id", "date", "season_year", "orbit", "baseline", "clear", "verdict", "reason"]
+#: Files beside the scenes that an option of the same name replaces.
+OPTIONAL_FILES = (
+    "outline.geojson",
+    "stable.geojson",
+    "unstable.geojson",
+    "stakes.geojson",
+    "dem.tif",
+)
+#: Use of those files beside the scenes that a study uses otherwise.
+STACK_USES = {
+    "outline": "read as the outline",
+    "dem": "used to flag velocities that point uphill",
+    "items": "read for the orbits of the scenes",
+    **dict.fromkeys(("rock", "NOTE", "catalog"), "not used by this command"),
+}
 
 
 def solve_folder(arguments: argparse.Namespace) -> None:
@@ -53,20 +69,32 @@ def solve_folder(arguments: argparse.Namespace) -> None:
             bands=arguments.bands,
             elevation=arguments.dem or None,
             margin=arguments.margin,
+            years=arguments.years,
         )
         fates = listed.fates
-        if text := format_fates(listed.root, fates):
+        if text := format_fates(listed.root, fates, _state_uses(arguments, listed.root)):
             print(text)
         left_out = [
             (name, fate.removeprefix(LEFT_OUT))
             for name, fate in fates.items()
-            if fate.startswith(LEFT_OUT) and fate != OTHER_BAND
+            if fate.startswith(LEFT_OUT) and fate not in (OTHER_BAND, OTHER_YEAR, UNUSED_MASK)
         ]
         stakes = stake_report.find_stakes(arguments.stakes, listed.root, cube)
         context = Context(name=scenes.resolve().name, left_out=left_out, notes=notes)
         context = replace(context, other_map=_given_map(arguments, cube))
         with holding(Path(arguments.output)):
             _solve(cube, arguments, context, stakes, {})
+
+
+def _state_uses(arguments: argparse.Namespace, folder: Path) -> dict[str, str]:
+    """State the use of each file beside the scenes; an option takes the place of its file."""
+    uses = USES | STACK_USES
+    for name in OPTIONAL_FILES:
+        option = Path(name).stem
+        given, own = getattr(arguments, option), find_companion(folder, name)
+        if given and own and Path(given).resolve() != own.resolve():
+            uses[option] = f"left out, because --{option} names another file"
+    return uses
 
 
 def solve_glacier(arguments: argparse.Namespace) -> None:

@@ -1,1 +1,4 @@
-"""Velocity from displacement: pairs, mosaics, errors, time series, stacks and products."""
+"""A result in m/yr: its flags and years, the quantities that follow from it, and its files."""
+
+#: Programs and formats of ``gdiv export``, with the default name of each export.
+TARGETS = {"netcdf": "velocity.nc", "igm": "igm.nc", "oggm": "oggm.nc", "qgis": "qgis"}

@@ -3,6 +3,7 @@
 import json
 import shutil
 from collections import Counter
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -38,13 +39,18 @@ GEOTIFF = "image/tiff; application=geotiff"
 MEDIA_TYPES = {".tif": GEOTIFF, ".tiff": GEOTIFF, ".jp2": "image/jp2"}
 #: Maximum number of files of one subfolder with one fate that are listed by name.
 MAX_LISTED = 5
-#: Use of the files beside the scenes that are not always read.
+#: Use of the files beside the scenes, by their names without a suffix.
 USES = {
     "outline": "read as the outline, unless --outline or the catalog names another file",
     "stable": "read as stable ground",
     "unstable": "read as ground that moves",
     "stakes": "compared with the velocity",
     "rock": "read by the study as stable ground, unless there is a file named stable",
+    "scenes": "read for the dates and orbits of the scenes",
+    "NOTE": "read by the study for its limitations",
+    "dem": "used for the hillshade, and to flag velocities that point uphill",
+    "items": "written for the study",
+    "catalog": "written for the study",
 }
 #: Printed if scenes have no orbit.
 UNKNOWN_ORBITS = (
@@ -185,10 +191,10 @@ def format_files(scenes: pd.DataFrame) -> str:
     return "\n".join(lines)
 
 
-def format_fates(folder: Path, fates: dict[str, str]) -> str:
+def format_fates(folder: Path, fates: dict[str, str], uses: Mapping[str, str] = USES) -> str:
     """List the files that are not scenes by their fate; many in one subfolder are only counted."""
     groups: dict[str, dict[str, list[str]]] = {}
-    used = _companions(folder)
+    used = _companions(folder, uses)
     for name, fate in fates.items():
         groups.setdefault(used.get(name, fate), {}).setdefault(name.split("/")[0], []).append(name)
     lines = []
@@ -200,14 +206,13 @@ def format_fates(folder: Path, fates: dict[str, str]) -> str:
     return "\n".join(lines)
 
 
-def _companions(folder: Path) -> dict[str, str]:
-    uses = {TERRAIN_FILE: "used for the hillshade, and to flag velocities that point uphill"}
-    uses |= dict.fromkeys(("items.json", "catalog.yaml"), "written for the study")
+def _companions(folder: Path, uses: Mapping[str, str]) -> dict[str, str]:
+    fates = {name: uses[Path(name).stem] for name in (TERRAIN_FILE, "items.json", "catalog.yaml")}
     for name in (*COMPANION_NAMES, "NOTE.md"):
         found = [path.name for path in find_companions(folder, name)]
-        uses |= dict.fromkeys(found[1:], f"left out, because {found[0]} is read" if found else "")
-        uses |= dict.fromkeys(found[:1], USES.get(Path(name).stem, "read by the study"))
-    return uses
+        fates |= dict.fromkeys(found[1:], f"left out, because {found[0]} is read" if found else "")
+        fates |= dict.fromkeys(found[:1], uses[Path(name).stem])
+    return fates
 
 
 def _shorten(scenes: pd.DataFrame) -> list[str]:

@@ -23,7 +23,7 @@ from gdiv.scenes.cube import has_stated_offset, is_too_dark, open_files
 from gdiv.scenes.elevation import TERRAIN_FILE, open_elevation
 from gdiv.scenes.fetch import make_lattice
 from gdiv.scenes.folder import Folder, Search
-from gdiv.scenes.listing import DAMAGED
+from gdiv.scenes.listing import DAMAGED, LEFT_OUT
 from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
 from gdiv.scenes.outlines import read_area
 from gdiv.scenes.passes import are_newest, find_passes
@@ -36,7 +36,11 @@ from gdiv.scenes.placing import (
     spanning_grid,
 )
 from gdiv.scenes.rasters import SYNTHETIC_MARK, DamageError, Layer, check_pixels, reporting_damage
+from gdiv.scenes.season_names import select_seasons
 from gdiv.scenes.sensors import CLASSES, FURTHER_BANDS
+
+#: Fate of the files outside the chosen years.
+OTHER_YEAR = f"{LEFT_OUT}not of the chosen years"
 
 #: Size of the pixels above which a finer panchromatic band takes the place of all others, m.
 FINEST_PAN = 10
@@ -59,6 +63,7 @@ def open_stack(
     bands: str | Sequence[str | int] = "",
     elevation: str | Path | None = None,
     margin: float | None = None,
+    years: Sequence[int] | None = None,
 ) -> xr.Dataset:
     """Open all scenes of a folder for `gdiv.velocity_from_stack`.
 
@@ -84,6 +89,8 @@ def open_stack(
         Elevation model, to flag vectors that point uphill; by default ``dem.tif`` of the folder.
     margin : float, optional
         Smallest distance of stable ground from the ice, m; by default as in `gdiv.make_masks`.
+    years : sequence of int, optional
+        First and last season, by the year in which each ends; by default all.
 
     Returns
     -------
@@ -96,10 +103,11 @@ def open_stack(
     Raises
     ------
     InputError
-        If a file cannot be used, damaged files leave fewer than two dates, or the outline is
-        missing or lies elsewhere.
+        If a file cannot be used, damaged files leave fewer than two dates, the `years` have
+        fewer, or the outline is missing or lies elsewhere.
     """
-    return open_folder(Folder(Path(folder)), outline, stable, unstable, bands, elevation, margin)
+    files = Folder(Path(folder))
+    return open_folder(files, outline, stable, unstable, bands, elevation, margin, years)
 
 
 def open_folder(
@@ -110,11 +118,14 @@ def open_folder(
     bands: str | Sequence[str | int],
     elevation: str | Path | None,
     margin: float | None,
+    years: Sequence[int] | None,
 ) -> xr.Dataset:
     """Open a folder as `open_stack` does; it then has the fate of each file."""
     # 1. Describe the files.
     names = bands.split(",") if isinstance(bands, str) else map(str, bands)
     images, *others = _find_bands(folder, [name.strip() for name in names if name.strip()])
+    if years is not None:
+        images, *others = _select_years(folder, [images, *others], years)
 
     # 2. Choose the grid, and draw the masks.
     outline = find_companion(folder.root, "outline.geojson") if outline is None else outline
@@ -148,6 +159,19 @@ def _find_bands(folder: Folder, names: list[str]) -> list[pd.DataFrame]:
             dates = f"{counted(len(days), 'date')}: {listed(sorted(days))}"
             warnings.warn(f"no file has the band {name} on {dates}", stacklevel=5)
     return tables
+
+
+def _select_years(
+    folder: Folder, tables: list[pd.DataFrame], years: Sequence[int]
+) -> list[pd.DataFrame]:
+    """Leave the other seasons out of the table of each band, before they can decide the grid."""
+    times = pd.DatetimeIndex(tables[0].time)
+    latitude = tables[0].metric.iloc[0].extent.centroid.to_crs(4326).coords[0][1]
+    days = times[select_seasons(times, latitude, years)].date
+    selected = [table[table.time.dt.date.isin(days)] for table in tables]
+    others = set(pd.concat(tables).file) - set(pd.concat(selected).file)
+    folder.fates |= dict.fromkeys(sorted(others), OTHER_YEAR)
+    return selected
 
 
 def _search_default_bands(folder: Folder) -> dict[str, Search]:

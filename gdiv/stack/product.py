@@ -27,6 +27,7 @@ from gdiv.scenes.grid import with_crs
 from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.rasters import SYNTHETIC_MARK
+from gdiv.scenes.season_names import name_seasons
 from gdiv.scenes.sensors import find_band
 from gdiv.scenes.stac_items import MARKS
 from gdiv.stack import STACK
@@ -44,7 +45,7 @@ from gdiv.stack.notes import (
 from gdiv.stack.pairing import LAG_CLASSES
 from gdiv.stack.preparation import MIN_SIDE, Problem
 from gdiv.stack.screening import ScreenedCube
-from gdiv.stack.seasons import name_part_of_year, name_seasons, to_years
+from gdiv.stack.seasons import name_part_of_year, to_years
 from gdiv.stack.settings import Settings
 from gdiv.stack.statement import with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion

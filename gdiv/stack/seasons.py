@@ -13,19 +13,11 @@ import pandas as pd
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.pixels.arrays import Series
+from gdiv.scenes.season_names import SOUTHERN, WINTER
 from gdiv.stack.scenes import Integers
 
 #: Seasons whose pairs measure a period: two successive ones, or twice the same.
 Span = tuple[int, int]
-#: Latitude south of which the summer spans the new year, degrees.
-SOUTHERN = -23.4
-#: Start of the year after which a season is named, as a part of the calendar year. A southern
-#: summer begins in October, and has the name of the year in which it ends.
-NORTHERN_START, SOUTHERN_START = 0.0, -3 / 12
-#: Gap between the days of the year that have a scene from which it counts as the winter, years.
-WINTER = 0.2
-#: Month of the middle of the southern winter.
-JULY = 7
 #: Fewer seasons cannot show what stays in place, apart from what moves.
 ENOUGH_SEASONS = 3
 #: Months in which a season counts as a summer, north and south of the tropics.
@@ -37,23 +29,6 @@ MOSTLY = 0.75
 def to_years(dates: pd.DatetimeIndex) -> Series:
     """Count the years since the first date."""
     return ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
-
-
-def name_seasons(dates: pd.DatetimeIndex, latitude: float | None) -> Integers:
-    """Give each scene the year of its season.
-
-    Seasons are divided in the longest part of the year without a scene; with scenes of all months,
-    in the middle of the winter.
-    """
-    is_southern = latitude is not None and latitude < SOUTHERN
-    start = SOUTHERN_START if is_southern else NORTHERN_START
-    years = dates.year.to_numpy() + (dates.dayofyear.to_numpy() - 0.5) / (DAYS_PER_YEAR + 1) - start
-    phases = np.sort(years % 1)
-    gaps = np.diff(phases, append=phases[0] + 1)
-    if gaps.max() < WINTER:
-        return (dates.year + is_southern * (dates.month >= JULY)).to_numpy(np.int64)
-    numbers = np.floor(years - phases[gaps.argmax()] - gaps.max() / 2)
-    return (numbers + np.floor(np.mean(years - numbers))).astype(np.int64)
 
 
 def find_spans(seasons: Integers, within: bool) -> list[Span]:

@@ -9,8 +9,10 @@ import sys
 import pytest
 
 import gdiv
-from gdiv.command import main
+from gdiv.command import main, parser
 from gdiv.command.entry import COMMANDS
+from gdiv.scenes import choose
+from gdiv.study.region import plan
 
 
 @pytest.mark.parametrize(
@@ -50,11 +52,12 @@ def test_an_unknown_argument_is_reported_with_the_valid_ones(
         assert word in message
 
 
-def test_a_full_disk_is_reported_in_one_sentence(capsys, monkeypatch):
+@pytest.mark.parametrize("number", [errno.ENOSPC, errno.EDQUOT, errno.EFBIG])
+def test_a_full_disk_is_reported_in_one_sentence(number, capsys, monkeypatch):
     def fill(arguments):
-        raise OSError(errno.ENOSPC, "No space left on device")
+        raise OSError(number, os.strerror(number))
 
-    monkeypatch.setitem(COMMANDS, "sources", fill)
+    monkeypatch.setattr("gdiv.command.studies.show_sources", fill)
     assert main(["sources"]) == 1
     assert capsys.readouterr().err == (
         "gdiv: the disk is full; free some space and repeat the command\n"
@@ -110,17 +113,37 @@ def test_glaciers_are_listed_in_an_ascii_terminal():
 
 
 @pytest.mark.slow
-def test_a_closed_pipe_raises_no_error():
-    code = """
-import os, sys
-from gdiv.command import main
-read, write = os.pipe()
-os.close(read)
-sys.stdout = os.fdopen(write, "w")
-sys.exit(main(["glaciers"]))
-"""
-    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
-    assert done.returncode == 0 and not done.stderr
+@pytest.mark.parametrize("word", ["glaciers", "--help"])
+@pytest.mark.parametrize("output", ["pipe", "/dev/full"])
+def test_an_output_that_takes_nothing_fails_in_one_line(word, output):
+    if output == "pipe":
+        read, write = os.pipe()
+        os.close(read)
+    elif sys.platform == "linux":
+        write = os.open(output, os.O_WRONLY)
+    else:
+        pytest.skip("no such device")
+    environment = os.environ | {"PYTHONUNBUFFERED": ""}
+    with os.fdopen(write, "w") as stream:
+        command = [sys.executable, "-m", "gdiv", word]
+        done = subprocess.run(command, stdout=stream, stderr=subprocess.PIPE, env=environment)
+    assert done.returncode == (141 if output == "pipe" else 1)
+    assert done.stderr.startswith(b"gdiv: ") and done.stderr.count(b"\n") == 1
+
+
+@pytest.mark.slow
+def test_the_help_loads_no_solver_and_no_reader():
+    command = [sys.executable, "-X", "importtime", "-m", "gdiv", "--help"]
+    done = subprocess.run(command, capture_output=True, text=True, check=True)
+    loaded = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
+    assert "gdiv.command.parser" in loaded
+    assert loaded.isdisjoint({"gdiv.stack", "numba", "torch", "matplotlib", "rasterio", "pydantic"})
+
+
+def test_the_help_states_the_defaults_of_the_library():
+    assert parser.MAX_SCENES == choose.MAX_SCENES
+    for name in ("MIN_AREA", "CORE_HOUR", "GIGABYTE_MONTH"):
+        assert getattr(parser, name) == getattr(plan, name)
 
 
 def test_a_closed_output_raises_no_error(monkeypatch):
@@ -141,7 +164,7 @@ def draw(arguments):
     pyplot.title("a_b")
     pyplot.savefig("figure.png")
 
-COMMANDS["sources"] = draw
+COMMANDS["sources"] = "__main__:draw"
 main(["sources"])
 """
     subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=environment, check=True)

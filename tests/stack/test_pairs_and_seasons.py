@@ -4,8 +4,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from gdiv.scenes.season_names import name_seasons
 from gdiv.stack.pairing import choose_pairs, main_pairs
-from gdiv.stack.seasons import name_seasons
 
 
 def summers(count, scenes):

@@ -8,7 +8,8 @@ from two_layers import make_cube
 import gdiv
 from gdiv.maps.periods import state_part_of_year
 from gdiv.maps.years import select_year
-from gdiv.stack.seasons import find_spans, name_part_of_year, name_seasons
+from gdiv.scenes.season_names import name_seasons
+from gdiv.stack.seasons import find_spans, name_part_of_year
 from gdiv.stack.summary import format_stack
 from gdiv.study.job import Solved
 

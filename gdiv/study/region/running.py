@@ -17,6 +17,7 @@ from typing import Any, TypeAlias
 import pandas as pd
 
 from gdiv.base.errors import counted
+from gdiv.base.installation import environment
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
 from gdiv.maps.headline import format_value
@@ -28,7 +29,6 @@ from gdiv.study.region.groups import group_glaciers
 from gdiv.study.region.overview import SUMMARY_FILES, write_summary
 from gdiv.study.region.together import Complex, FetchedGroup
 from gdiv.study.runner.freshness import recipe_hash
-from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.outputs import holding, mark_unfinished, recording_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.study import Study

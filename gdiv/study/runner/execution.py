@@ -17,12 +17,11 @@ from typing import Any, TypeAlias
 from tqdm import tqdm
 
 from gdiv.base.errors import FixableError, redacted
-from gdiv.base.installation import PACKAGE, checkout
+from gdiv.base.installation import PACKAGE, checkout, environment
 from gdiv.base.parallel import CLUSTER_FAILURES, memory_limit
 from gdiv.base.safe_writing import rename, write_json
 from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.parameters import merge_parameters
-from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.workspace import EMBEDDED_PAGE, JOURNAL, is_full, read_journal
 
 #: Kernel that every notebook runs in.

@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from gdiv.base.errors import listed
 from gdiv.base.escaping import escape_markdown
 from gdiv.base.files import read_record
+from gdiv.base.installation import environment
 from gdiv.base.safe_writing import write_json
 from gdiv.scenes.stac_items import NOTICE
 from gdiv.study.bases.storage import INTACT
@@ -24,7 +25,6 @@ from gdiv.study.runner.execution import (
 )
 from gdiv.study.runner.freshness import VERSIONS, outline_code
 from gdiv.study.runner.parameters import select_chosen
-from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.failed_reads import UNREAD
 from gdiv.study.stored.lineage import (
     ALTERED,

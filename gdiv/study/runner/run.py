@@ -12,7 +12,7 @@ from typing import Any
 from gdiv.base.errors import StudyError, require_installed
 from gdiv.base.files import read_record
 from gdiv.base.home import expanding_home
-from gdiv.base.installation import shipped_path
+from gdiv.base.installation import environment, shipped_path
 from gdiv.base.parallel import count_cores, return_freed_memory
 from gdiv.base.safe_writing import locked
 from gdiv.catalog import OWN_CATALOG, Profile, load_catalog, own_catalog
@@ -33,7 +33,7 @@ from gdiv.study.runner.plan import MAX_CPU_SECONDS, describe_training, training_
 from gdiv.study.runner.request import Request, describe_twin, prepare_request
 from gdiv.study.runner.side_by_side import count_places, has_room, running_ahead
 from gdiv.study.settings import NAMES, change_settings
-from gdiv.study.stored.cluster import environment, use_cluster
+from gdiv.study.stored.cluster import use_cluster
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.run_record import (
     DESCRIPTION,

@@ -15,6 +15,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
 from gdiv.base.errors import StudyError, requires
+from gdiv.base.installation import environment
 from gdiv.base.parallel import count_threads
 
 if TYPE_CHECKING:
@@ -136,22 +137,3 @@ def _watch(client: "Client", address: str) -> None:
             print(f"aborted: {address} has had no worker for {waited:.0f} s", flush=True)
             client.close(timeout=1)
             return
-
-
-@contextmanager
-def environment(**values: str | None) -> Iterator[None]:
-    """Set environment variables within a block, then restore them; None unsets one."""
-    before = {name: os.environ.get(name) for name in values}
-    _update_environment(values)
-    try:
-        yield
-    finally:
-        _update_environment(before)
-
-
-def _update_environment(values: dict[str, str | None]) -> None:
-    for name, value in values.items():
-        if value is None:
-            os.environ.pop(name, None)
-        else:
-            os.environ[name] = value

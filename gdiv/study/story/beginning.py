@@ -13,6 +13,7 @@ import psutil
 
 from gdiv.base.errors import StudyError
 from gdiv.base.files import read_record
+from gdiv.base.installation import environment
 from gdiv.base.parallel import count_cores, memory_limit
 from gdiv.catalog import load_catalog
 from gdiv.study.bases.storage import INTACT
@@ -29,7 +30,7 @@ from gdiv.study.runner.parameters import (
     select_chosen,
 )
 from gdiv.study.runner.request import CHOOSING, Request, describe_twin, prepare_request
-from gdiv.study.stored.cluster import ADDRESS, environment
+from gdiv.study.stored.cluster import ADDRESS
 from gdiv.study.stored.lineage import Lineage
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.run_record import DESCRIPTION, REPLACED

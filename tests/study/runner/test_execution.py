@@ -13,8 +13,8 @@ from types import SimpleNamespace
 import nbformat
 import pytest
 
+from gdiv.base.installation import environment
 from gdiv.study.runner.execution import RunError, read_notebook, run_notebook, usable_home
-from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.workspace import JOURNAL
 
 

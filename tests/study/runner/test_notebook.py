@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 from damage import flip_bit
 
+from gdiv.base.installation import environment
 from gdiv.base.safe_writing import write_json
 from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
@@ -14,7 +15,6 @@ from gdiv.study.runner import notebook as module
 from gdiv.study.runner.execution import RunError
 from gdiv.study.runner.notebook import Notebook, Progress, retire_removed
 from gdiv.study.runner.run import _warn_of_stale, notebooks
-from gdiv.study.stored.cluster import environment
 from gdiv.study.stored.replaced import Replaced, repair_record
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import RECORD, UNFINISHED, read_run, write_run
