@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 import xarray as xr
 
-from gdiv.base.escaping import escape_figure
 from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.home import expanding_home
 
 if TYPE_CHECKING:
     import geopandas as gpd
     import pandas as pd
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
 
     from gdiv.maps.shapes import Places
     from gdiv.maps.thickness import Thickness
@@ -162,7 +163,7 @@ class GdivAccessor:
         Parameters
         ----------
         path : path
-            File, such as ``report.html``. An existing one is replaced.
+            File, such as ``report.html``. It may replace an earlier report, but no other file.
         name : str, optional
             Name of the glacier.
         image : ndarray, shape (H, W), optional
@@ -175,9 +176,8 @@ class GdivAccessor:
         Path
             The file.
         """
-        from gdiv.figures.report.contents import Contents
-        from gdiv.figures.report.context import Context
-        from gdiv.figures.report.page import write_report
+        from gdiv.figures.report import write_report
+        from gdiv.figures.report_contents import Contents, Context
 
         velocity = self._require_map("vx", "vy", "v_error")
         velocity = velocity.sel(y=self._given.y.values)  # rows in the order of the image
@@ -411,7 +411,7 @@ class GdivAccessor:
 
         return trace_paths(Field(self._require("vx", "vy")), starts, years, to, upstream)
 
-    def plot(self, max_speed: float | None = None, image: Any = None) -> Any:
+    def plot(self, max_speed: float | None = None, image: Any = None) -> Figure:
         """Plot speed, arrows along the flow, and the error of the speed.
 
         Parameters
@@ -429,10 +429,20 @@ class GdivAccessor:
         """
         from gdiv.figures import plot_velocity
 
-        return self._draw(plot_velocity, max_speed, image, "v_error")
+        velocity = self._require_dated("vx", "vy", "v_error")
+        return _finish(plot_velocity(velocity, max_speed, image), velocity)
 
-    def plot_map(self, max_speed: float | None = None, image: Any = None) -> Any:
-        """Plot the speed of the ice as one large map with coordinates.
+    @expanding_home
+    def plot_map(
+        self,
+        max_speed: float | None = None,
+        image: Any = None,
+        *,
+        ax: Axes | None = None,
+        stakes: Places | pd.DataFrame | None = None,
+        gates: Places | None = None,
+    ) -> Figure:
+        """Plot the speed of the ice as one map with coordinates.
 
         Parameters
         ----------
@@ -440,6 +450,12 @@ class GdivAccessor:
             Upper limit of the colours in m/yr; by default it includes all but outliers.
         image : ndarray, shape (H, W), optional
             Background image, such as ``pair.reference``.
+        ax : matplotlib.axes.Axes, optional
+            Axes to draw into; by default those of a new figure. They get the coordinates of the
+            map in metres, and are labelled in kilometres.
+        stakes, gates : path or geopandas.GeoDataFrame, optional
+            Points and lines in any CRS, which are drawn with their names. Stakes may also be a
+            table, as for `gdiv.compare_with_stakes`.
 
         Returns
         -------
@@ -448,19 +464,14 @@ class GdivAccessor:
         """
         from gdiv.figures import plot_speed_map
 
-        return self._draw(plot_speed_map, max_speed, image)
+        velocity = self._require_dated("vx", "vy")
+        figure = plot_speed_map(velocity, max_speed, image, ax=ax, stakes=stakes, gates=gates)
+        return figure if ax else _finish(figure, velocity)
 
-    def _draw(self, plot: Any, max_speed: float | None, image: Any, *needed: str) -> Any:
-        import matplotlib.pyplot as plt
-
+    def _require_dated(self, *names: str) -> xr.Dataset:
         from gdiv.maps.periods import with_own_period
 
-        dataset = with_own_period(self._require_map("vx", "vy", *needed))
-        figure = plot(dataset, max_speed, image)
-        figure.suptitle(escape_figure(dataset.attrs.get("title", "")), x=0.01, ha="left")
-        if "inline" in plt.get_backend():  # a notebook would show an open figure twice
-            plt.close(figure)
-        return figure
+        return with_own_period(self._require_map(*names))
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
@@ -483,3 +494,14 @@ class GdivAccessor:
         for name in set(dataset.v.dims) - {"y", "x"}:
             raise ValueError(f"the dataset has several maps; choose one, such as isel({name}=0)")
         return dataset
+
+
+def _finish(figure: Figure, velocity: xr.Dataset) -> Figure:
+    """Give a new figure its title."""
+    import matplotlib.pyplot as plt
+
+    from gdiv.figures.style import with_heading
+
+    if "inline" in plt.get_backend():  # a notebook would show an open figure twice
+        plt.close(figure)
+    return with_heading(figure, velocity)

@@ -11,8 +11,7 @@ from PIL import Image, ImageDraw
 
 import gdiv
 from gdiv.checks.real_data.sets import fetch_stack
-from gdiv.figures.report.animation import follow_ice
-from gdiv.figures.report.excerpt import clearest_summers
+from gdiv.figures.animation import clearest_summers, follow_ice
 from gdiv.maps.field import Field
 
 __all__ = ["main"]

@@ -11,15 +11,8 @@ from pictures import PUBLISHED, save_picture
 from stack_tables import GLACIERS
 
 from gdiv.checks.real_data.sets import fetch_stack
-from gdiv.figures.panels import (
-    INK,
-    NO_VALUE,
-    SPEED,
-    draw_image,
-    draw_outline_patch,
-    draw_scale_bar,
-    styled,
-)
+from gdiv.figures.panels import draw_image, draw_outline_patch, draw_scale_bar
+from gdiv.figures.style import INK, NO_VALUE, SPEED, styled
 
 __all__ = ["main"]
 
@@ -41,20 +34,20 @@ def _draw(axis: Axes, glacier: str, title: str) -> AxesImage:
     axis.spines[:].set_visible(False)
     flagged = (velocity["flags"] != 0) & velocity.v.notnull()
     pale = {"colors": "white", "alpha": 0.6, "zorder": 0.5}
-    axis.contourf(velocity.x / 1000, velocity.y / 1000, flagged, [0.5, 1.5], **pale)
+    axis.contourf(velocity.x, velocity.y, flagged, [0.5, 1.5], **pale)
     few = velocity.where(velocity.v > SLOW).thin(x=ARROWS, y=ARROWS)
-    style = {"color": "white", "pivot": "middle", "scale_units": "xy", "scale": 5.5}
-    axis.quiver(few.x / 1000, few.y / 1000, few.vx / few.v, few.vy / few.v, width=0.005, **style)
+    style = {"color": "white", "pivot": "middle", "scale_units": "xy", "scale": 0.0055}
+    axis.quiver(few.x, few.y, few.vx / few.v, few.vy / few.v, width=0.005, **style)
+    draw_scale_bar(axis, velocity.v.notnull().values)
     return picture
 
 
 @styled()
 def main() -> None:
     """Save the map of every glacier, with its flags."""
-    figure, axes = plt.subplots(3, 3, figsize=(8.2, 9))
+    figure, axes = plt.subplots(3, 3, figsize=(8.2, 9), layout="constrained")
     for axis, (glacier, label) in zip(axes.flat, GLACIERS.items(), strict=True):
         picture = _draw(axis, glacier, label)
-        draw_scale_bar(axis, mirrored=glacier not in ("mittelaletsch", "ried"))
     label = "mean speed (m/yr); pale: flagged"
     figure.colorbar(picture, ax=axes, location="bottom", shrink=0.5, label=label, extend="max")
     credit = "Contains modified Copernicus Sentinel data 2015 to 2018."

@@ -244,16 +244,16 @@ def blank_pictures():
     """Build the figures of products, but skip their drawing, which takes most of their time."""
     from matplotlib import pyplot
 
-    from gdiv.figures.report import contents
+    from gdiv.figures import style
 
-    draw = contents.as_png
+    draw = style.as_png
 
     def draw_blank(figure, *arguments):
         pyplot.close(figure)
         return draw(pyplot.figure(figsize=(1, 1)), *arguments)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(contents, "as_png", draw_blank)
+        patch.setattr(style, "as_png", draw_blank)
         yield
 
 

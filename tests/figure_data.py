@@ -28,36 +28,6 @@ def make_velocity():
     return velocity
 
 
-def make_series():
-    """Make a time series of two intervals; the speed increases to the east and with time."""
-    component = xr.concat([make_map(10), make_map(20)], "interval")
-    dates = pd.to_datetime(["2020-08-01", "2020-09-01", "2021-08-01"])
-    coords = {"start": ("interval", dates[:2]), "end": ("interval", dates[1:])}
-    fields = {"vx": component, "vy": 0 * component, "error": 0 * component + 3}
-    return xr.Dataset(fields).assign_coords(coords)
-
-
-def make_view(velocity, title="A map"):
-    """Make an interactive map of a speed over a scene and below stakes, as a study does."""
-    import holoviews as hv
-    import holoviews.plotting.bokeh
-
-    from gdiv.figures.interactive import MAP_OPTIONS, arrange_map, draw_background
-
-    hv.Store.set_current_backend("bokeh")
-    scene = draw_background(velocity.vx.values, velocity.v)
-    speed = hv.Image((velocity.x.values, velocity.y.values, velocity.v.values), vdims="speed")
-    tooltips = [("speed (m/yr)", "@speed{custom}")]
-    speed = speed.opts(colorbar=True, tools=["hover"], hover_tooltips=tooltips, **MAP_OPTIONS)
-    stakes = make_stakes().to_crs(EPSG)
-    points = hv.Points(stakes.get_coordinates().assign(name=stakes["name"]), ["x", "y"])
-    points = points.opts(size=12, tools=["hover"], hover_tooltips=[("stake", "@name")])
-    names = ("stack", "truth")
-    tabs = [(name, hv.Overlay([scene, speed, points]).relabel(name)) for name in names]
-    series = dict.fromkeys(names, make_series())
-    return arrange_map(tabs, velocity.assign_attrs(title=title), series, 40, "Circles are stakes.")
-
-
 def make_outline():
     """Make an outline within the map."""
     return gpd.GeoDataFrame(

@@ -1,8 +1,7 @@
-"""Figures of the study: static ones with matplotlib, and one interactive map with bokeh.
+"""Figures with Matplotlib, the report, and a tool to draw an outline.
 
-Colour maps are perceptually uniform and safe for colour-blind readers. All speeds of a glacier
-share the colour limits of its catalog entry, so that figures can be compared. Colours and labels
-of methods come from `gdiv.figures.method_names`.
+``style`` and ``panels`` hold what all figures share. The report begins in ``report``; its style
+and scripts are in ``web/``.
 """
 
 import lazy_loader

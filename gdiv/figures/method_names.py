@@ -1,4 +1,4 @@
-"""Labels and colours of the methods, for figures and tables."""
+"""Labels and colours of the methods; tables read them without loading Matplotlib."""
 
 #: Colour of the baseline, and of an unknown name.
 GREY = "#777777"

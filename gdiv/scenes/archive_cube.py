@@ -134,7 +134,9 @@ def select_clear(cube: xr.Dataset) -> xr.Dataset:
     views = xr.where(image.notnull(), BARE if classes is None else xr.DataArray(classes), UNKNOWN)
     clear = xr.Dataset(
         {"reflectance": image.where(views >= BARE), "snow": views == SNOW, "water": views == WATER},
-        attrs={key: cube.attrs[key] for key in ("spacing", "source")},
+        attrs={
+            key: cube.attrs[key] for key in ("spacing", "source", "sensor") if key in cube.attrs
+        },
     )
     band = cube.band.item(0)
     clear.reflectance.attrs = {"units": "1", "long_name": f"surface reflectance, {band}"}

@@ -20,7 +20,7 @@ from gdiv.scenes.fetch import (
 from gdiv.scenes.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale, pixel_centres
 from gdiv.scenes.load import File
 from gdiv.scenes.passes import complete_orbits, join_tiles
-from gdiv.scenes.sensors import CLASSES, OFFSET
+from gdiv.scenes.sensors import CLASSES, OFFSET, describe_sensors
 
 #: Percentile of the reflectance that stands for the darkest ground.
 DARK_PERCENTILE = 1
@@ -52,7 +52,7 @@ def open_files(
     coords["map_scale"] = ("y", "x"), lazy_if_large(map_scale, grid), MAP_SCALE
     cube = xr.Dataset(layers, coords, {"crs": grid_crs(grid).to_wkt(), "spacing": grid.affine.a})
     cube.resolution.attrs = RESOLUTION
-    return cube
+    return cube.assign_attrs(describe_sensors(files.link[files.band.isin(bands)]))
 
 
 def _open_band(

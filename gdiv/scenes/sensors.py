@@ -1,7 +1,7 @@
 """The sensors: their bands, scales, offsets, orbits and cloud classes, as their names show them."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, timedelta
 from functools import lru_cache
@@ -36,6 +36,7 @@ UNKNOWN_BASELINE = 99
 class Sensor(NamedTuple):
     """A sensor, with the meaning of its 16-bit numbers; its files do not state that."""
 
+    name: str
     #: Pattern in the `_words` of the names of its files or bands.
     pattern: str
     #: Its bands in the order of `COLOURS`.
@@ -48,18 +49,26 @@ LANDSAT_8 = "b2 b3 b4 b5 b6 b7 b8"
 LANDSAT_7 = "b1 b2 b3 b4 b5 b7 b8"
 
 #: It is also assumed for unknown names.
-SENTINEL_2 = Sensor(r"_(s2[a-d]?|sentinel_?2|msil\d[ac]|t\d\d[a-z]{3})_", "b2 b3 b4 b8 b11 b12 -")
+SENTINEL_2 = Sensor(
+    "Sentinel-2", r"_(s2[a-d]?|sentinel_?2|msil\d[ac]|t\d\d[a-z]{3})_", "b2 b3 b4 b8 b11 b12 -"
+)
 
 #: The first row that fits counts. Scales and offsets of Landsat are those of Collection 2 (USGS).
 SENSORS = (
-    Sensor(r"_(hls)?l30_", LANDSAT_8),
-    Sensor(r"_l[cot]0[89]_l1", LANDSAT_8, 2e-5, -0.1),
-    Sensor(r"_(l[cot]0?[89](\d{13}\w+)?|l0?[89]|landsat_?[89]|sr_b6|st_b10)_", LANDSAT_8),
-    Sensor(r"_(l[et]0?[457](\d{13}\w+)?|l0?[457]|landsat_?[457]|st_b6|b6_vcid)_", LANDSAT_7),
-    Sensor(r"_sr_b5_sr_b7_", "b1 b2 b3 b4 b5 b7 -"),
-    Sensor(r"_lm0?[45](\d{13}\w+)?_", "- b1 b2 b4 - - -"),
-    Sensor(r"_lm0?[123](\d{13}\w+)?_", "- b4 b5 b7 - - -"),
-    Sensor(r"_(ast|aster|b3n)_", "- b1 b2 b3n b4 b6 -"),
+    Sensor("Landsat 8/9", r"_(hls)?l30_", LANDSAT_8),
+    Sensor("Landsat 8/9", r"_l[cot]0[89]_l1", LANDSAT_8, 2e-5, -0.1),
+    Sensor(
+        "Landsat 8/9", r"_(l[cot]0?[89](\d{13}\w+)?|l0?[89]|landsat_?[89]|sr_b6|st_b10)_", LANDSAT_8
+    ),
+    Sensor(
+        "Landsat TM/ETM+",
+        r"_(l[et]0?[457](\d{13}\w+)?|l0?[457]|landsat_?[457]|st_b6|b6_vcid)_",
+        LANDSAT_7,
+    ),
+    Sensor("Landsat TM/ETM+", r"_sr_b5_sr_b7_", "b1 b2 b3 b4 b5 b7 -"),
+    Sensor("Landsat 4/5 MSS", r"_lm0?[45](\d{13}\w+)?_", "- b1 b2 b4 - - -"),
+    Sensor("Landsat 1-3 MSS", r"_lm0?[123](\d{13}\w+)?_", "- b4 b5 b7 - - -"),
+    Sensor("ASTER", r"_(ast|aster|b3n)_", "- b1 b2 b3n b4 b6 -"),
     SENTINEL_2,
 )
 
@@ -129,11 +138,31 @@ EARLY_TERRAIN, COARSE_TERRAIN, FINE_TERRAIN = "PlanetDEM", "Copernicus DEM of 90
 
 
 @lru_cache
-def find_sensor(text: str) -> Sensor:
+def recognise_sensor(text: str) -> Sensor | None:
     """Recognise a sensor by a path and the descriptions of its bands; folders count last."""
     names = map(_words, reversed(re.split(r"[/\\]", text)))
     found = (sensor for words in names for sensor in SENSORS if re.search(sensor.pattern, words))
-    return next(found, SENTINEL_2)
+    return next(found, None)
+
+
+def find_sensor(text: str) -> Sensor:
+    """Recognise a sensor, or else assume Sentinel-2."""
+    return recognise_sensor(text) or SENTINEL_2
+
+
+def describe_sensors(paths: Iterable[object]) -> dict[str, str]:
+    """Make the attribute ``sensor``, unless some of the files do not show theirs."""
+    names = {sensor.name if (sensor := recognise_sensor(str(path))) else "" for path in paths}
+    return {"sensor": " and ".join(sorted(names))} if names and all(names) else {}
+
+
+def name_colour(band: str, sensor: str) -> str:
+    """Find the one of `COLOURS` that a band is; empty for a number of an unknown `sensor`."""
+    numbers = next((each.bands.split() for each in SENSORS if each.name == sensor), ["-"] * 7)
+    for colour, number in zip(COLOURS, numbers, strict=True):
+        if any(f"_{name}_" in _words(band) for name in (colour, *SYNONYMS.get(colour, ()), number)):
+            return "" if "_edge_" in _words(band) else colour
+    return ""
 
 
 def find_scaling(text: str) -> tuple[float, float]:

@@ -36,6 +36,7 @@ from gdiv.scenes.placing import (
 )
 from gdiv.scenes.rasters import SYNTHETIC_MARK
 from gdiv.scenes.regridding import describe_resampling
+from gdiv.scenes.sensors import describe_sensors
 
 #: The two images of a pair.
 ROLES = ("reference", "secondary")
@@ -170,6 +171,9 @@ def open_pair(
                 stacklevel=3,
             )
     attributes |= {"reference_date": start.isoformat(), "secondary_date": end.isoformat()}
+    attributes |= describe_sensors(
+        each if isinstance(each, str | Path) else "" for each in (reference, secondary)
+    )
     return pair.assign_coords(map_scale=map_scale(grid).variable).assign_attrs(attributes)
 
 

@@ -189,7 +189,9 @@ class SolvedStack:
         self.periods = Periods(self.blocks, problem)
         self._attributes = _describe(cube, self.periods, problem, max_speed)
         grounds = [each.moving_ground for each in self.periods.findings]
-        self._lacks = name_lacks(problem, bool(np.isfinite(grounds).any()))
+        has_ground = bool(np.isfinite(grounds).any())
+        self._attributes["registration"] = "stable ground" if has_ground else "ice"
+        self._lacks = name_lacks(problem, has_ground)
         self._lacks += scenes.name_copies(self.blocks.losses.has_copies)
         self._departures = np.zeros((len(self.periods.spans), len(Departure._fields)))
 
@@ -290,7 +292,7 @@ def describe_scenes(cube: xr.Dataset, method: str) -> dict[str, Any]:
         "source": f"gdiv {__version__}",
         "scene_dates": " ".join(dates.strftime("%Y-%m-%d")),
         "relative_orbits": " ".join(str(orbit or "unknown") for orbit in cube.orbit.values),
-        **{name: cube.attrs[name] for name in ["resampled"] if name in cube.attrs},
+        **{name: cube.attrs[name] for name in ("sensor", "resampled") if name in cube.attrs},
         **(MARKS if is_synthetic else {}),
     }
 
@@ -309,6 +311,7 @@ def _describe(
         scenes |= {PART_OF_YEAR: part, "title": name_part_in(scenes["title"], part)}
     return scenes | {
         "matcher": STACK,
+        "model": problem.settings.list_terms(),
         PERIODS: len(periods.spans),
         "pairs": max(each.pairs for each in findings),
         "intervals": ", ".join(lags),

@@ -29,3 +29,8 @@ class Settings:
     known_shift: KnownShift | None = None
     #: Each block hands out its registered scenes, from which RAFT learns.
     keeps_scenes: bool = False
+
+    def list_terms(self) -> str:
+        """Name the terms of the model that are switched on, for the attributes of a result."""
+        optional = ("stationary", "physics", "unsteady")
+        return " ".join(["smooth", *(name for name in optional if getattr(self, name))])

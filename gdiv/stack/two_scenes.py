@@ -113,8 +113,10 @@ def velocity_from_pair(
     notes = [note for note in velocity.attrs["notes"].splitlines() if note not in USUAL]
     if ground is None:
         notes = [NO_MASKS if note == NO_GROUND else note for note in notes]
+        velocity.attrs["registration"] = "geolocation"
     elif shift:
         notes = [note for note in notes if note != NO_GROUND]
+        velocity.attrs["registration"] = "stable ground"
     if ground and ground.moving:
         is_enough = ground.shift["blocks"] >= MIN_BLOCKS
         notes.append(describe_moving_ground(ground.moving, ground.is_ambiguous, is_enough))

@@ -18,7 +18,7 @@ import xarray as xr
 import gdiv
 from gdiv.base.parallel import load_in_task
 from gdiv.base.safe_writing import remove
-from gdiv.figures.report.excerpt import clearest_summers
+from gdiv.figures.animation import clearest_summers
 from gdiv.maps import tiled
 from gdiv.maps.export import STORE
 from gdiv.maps.speeds import summarise_headline

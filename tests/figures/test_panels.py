@@ -4,32 +4,24 @@ import matplotlib.pyplot as plt
 import numpy as np
 import pytest
 import xarray as xr
-from figure_data import make_map, make_outline
+from figure_data import make_map
 
 from gdiv.figures.panels import (
-    STYLE,
     choose_columns,
     compute_extent,
-    count_ticks,
     draw_colour_bar,
     draw_image,
     draw_scale_bar,
     make_panels,
-    outline_in_km,
     speed_norm,
-    styled,
     thin_image,
 )
+from gdiv.figures.style import STYLE, styled
 
 
-def test_the_extent_includes_whole_pixels_in_kilometres():
+def test_the_extent_includes_whole_pixels():
     data = make_map()
-    assert compute_extent(data) == pytest.approx((339.995, 340.395, 5089.605, 5090.005))
-
-
-def test_outlines_are_in_kilometres():
-    bounds = outline_in_km(make_outline()).total_bounds
-    assert bounds == pytest.approx((340.1, 5089.7, 340.3, 5089.9))
+    assert compute_extent(data) == pytest.approx((339_995, 340_395, 5_089_605, 5_090_005))
 
 
 def test_panels_fill_rows_and_unused_axes_are_hidden():
@@ -50,21 +42,11 @@ def test_images_have_a_title_limits_and_a_background():
 
 def test_colour_bars_are_labelled():
     data = make_map()
-    figure, axes = make_panels(2, data)
-    picture = draw_image(axes[0], data.values, data, "", limits=(0, 1))
-    bar = draw_colour_bar(figure, picture, axes, "error (px)", "max")
+    _, axes = make_panels(2, data)
+    picture = draw_image(axes[0], data.values, data, "")
+    bar = draw_colour_bar(picture, axes, "error (px)", "max")
     assert bar.ax.get_ylabel() == "error (px)"
     assert bar.extend == "max"
-
-
-def test_a_shared_colour_bar_fills_an_empty_panel():
-    data = make_map()
-    figure, axes = make_panels(5, data)
-    picture = draw_image(axes[0], data.values, data, "")
-    bar = draw_colour_bar(figure, picture, axes, "error (px)")
-    assert bar.orientation == "horizontal"
-    assert bar.ax.get_xlabel() == "error (px)"
-    assert bar.ax in figure.axes[5].child_axes
 
 
 @pytest.mark.parametrize("count", range(1, 13))
@@ -103,7 +85,7 @@ def test_the_scale_bar_has_a_round_length_and_north_is_up():
     axis = draw_map(make_map())
     assert [text.get_text() for text in axis.texts] == ["0.1 km", "N"]
     left, right = axis.lines[0].get_xdata()
-    assert right - left == pytest.approx(0.1)
+    assert (right - left) * np.ptp(axis.get_xlim()) == pytest.approx(100)
 
 
 def test_short_scale_bars_are_in_metres():
@@ -113,11 +95,6 @@ def test_short_scale_bars_are_in_metres():
 
 def test_large_images_are_thinned():
     assert thin_image(np.zeros((4000, 6000), np.uint8)).shape == (1334, 2000)
-
-
-def test_counts_have_about_six_ticks():
-    assert count_ticks(4) == [1, 2, 3, 4]
-    assert count_ticks(12) == [1, 3, 5, 7, 9, 11]
 
 
 def test_the_maps_of_a_wide_glacier_are_stacked():

@@ -1,6 +1,10 @@
 """The figures and the interactive maps of a study, and their backgrounds."""
 
+import html
+import re
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +23,11 @@ from gdiv.study.stored.workspace import EMBEDDED_PAGE
 SAMPLED_SIDE = 300
 #: Fraction of the ice that the colour scale covers at least; the joint labels have few outliers.
 FAST_QUANTILE = 0.995
+#: Frame of a page in a notebook. JupyterLab shows its text instead if the notebook is not trusted.
+FRAME = (
+    '<iframe title="{title}" style="width: 100%; height: 720px; border: 0" srcdoc="{page}">To see '
+    "the map, run this cell or trust the notebook, or open the map.html named above.</iframe>"
+)
 
 
 class StudyFigures(StudyClaims):
@@ -38,8 +47,6 @@ class StudyFigures(StudyClaims):
         """
         import matplotlib.pyplot as plt
 
-        from gdiv.figures.panels import fixed_layout
-
         folder = self.folder / "figures"
         folder.mkdir(exist_ok=True)
         metadata: dict[str, Any] = {"Title": f"{self.subject}: {name}"}
@@ -56,7 +63,7 @@ class StudyFigures(StudyClaims):
         # With the salt, the same figure gives the same file.
         with (
             plt.rc_context({"svg.hashsalt": "gdiv"}),
-            fixed_layout(figure) as box,
+            _fixed_layout(figure) as box,
             self._replacing([f"figures/{name}.{suffix}" for suffix in options]),
         ):
             for suffix, settings in options.items():
@@ -88,18 +95,27 @@ class StudyFigures(StudyClaims):
         return float(np.fmax(self.glacier.speed[1], joint.to_series().quantile(FAST_QUANTILE)))
 
     def publish_map(self, view: Any, name: str | Path) -> None:
-        """Save an interactive map as one offline HTML file in ``products``.
+        """Show a map of hvPlot, and save it as one offline HTML file in ``products``.
 
         Parameters
         ----------
-        view : bokeh.model.Model
-            Map, from `gdiv.figures.interactive.arrange_map`.
+        view : holoviews.Layout
+            The map.
         name : str or pathlib.Path
             Path of the file within that folder.
         """
-        from gdiv.figures.interactive_page import embed_page, render_page
+        import holoviews as hv
+        from bokeh.embed import file_html
+        from bokeh.layouts import column
+        from bokeh.models import Div
+        from bokeh.resources import INLINE
 
-        page = render_page(view, f"gdiv: {self.subject}")
+        title = f"Interactive map: {self.subject}"
+        notice = html.escape(NOTICE) if self.synthetic else ""
+        heading = Div(text=f"<b>{html.escape(title)}</b><br>{notice}", disable_math=True)
+        page = file_html(column(heading, hv.render(view, backend="bokeh")), INLINE, title)
+        # Panel, which hvPlot imports, adds a script of its server that the map does not need.
+        page = re.sub(r'<script src="static/.*?</script>', "", page, flags=re.DOTALL)
         name = Path(name).as_posix()
         path = self.folder / "products" / name
         with self._replacing([f"products/{name}"]), replacing(path) as partial:
@@ -109,6 +125,25 @@ class StudyFigures(StudyClaims):
         if "ipykernel.zmqshell" in sys.modules:  # the kernel of a notebook
             from IPython.display import display
 
-            title = f"Interactive map: {self.subject}"
-            output = {"text/html": embed_page(page, title), "text/plain": title}
+            # Unlike Bokeh's own output, a frame also shows when a saved notebook is opened.
+            content = page.replace("&", "&amp;").replace('"', "&quot;")
+            frame = FRAME.format(title=html.escape(title), page=content)
+            output = {"text/html": frame, "text/plain": title}
             display(output, raw=True, metadata={EMBEDDED_PAGE: True})
+
+
+@contextmanager
+def _fixed_layout(figure: Any) -> Iterator[Any]:
+    """Arrange a figure once and give its tight box; Matplotlib would do both for every file."""
+    import matplotlib.pyplot as plt
+
+    engine = figure.get_layout_engine()
+    if engine is not None:
+        engine.execute(figure)
+    # With "none", a placeholder would remain, for which savefig draws the figure twice.
+    with plt.rc_context({"figure.autolayout": False, "figure.constrained_layout.use": False}):
+        figure.set_layout_engine(None)
+    try:
+        yield figure.get_tightbbox().padded(plt.rcParams["savefig.pad_inches"])
+    finally:
+        figure.set_layout_engine(engine or "none")

@@ -1,6 +1,5 @@
 """The atlas of a region: the mosaic of its stacks, and a page with their map and their table."""
 
-from functools import partial
 from pathlib import Path
 
 import geopandas as gpd
@@ -9,7 +8,7 @@ import xarray as xr
 
 from gdiv.base.files import hash_file, read_record
 from gdiv.base.safe_writing import remove
-from gdiv.figures.report.atlas import MAX_CELLS, write_atlas_page
+from gdiv.figures.region_page import MAX_CELLS, render_atlas_page
 from gdiv.maps.export import STORE
 from gdiv.study.region.mosaic import Lattice, lattice_of, open_mean, write_mosaic
 from gdiv.study.region.plan import ATLAS, OUTLINE, PAGE, PRODUCTS, list_sheets
@@ -50,8 +49,9 @@ def _write_sheet(glaciers: dict[str, xr.Dataset], table: pd.DataFrame, replaced:
     stored.update(xr.Dataset(attrs={"recipe": recipe}))
     shown, _ = stored.thin(MAX_CELLS)
     shapes = {key: gpd.read_file(path / OUTLINE).geometry[0] for key, path in products.items()}
-    page = partial(write_atlas_page, region.name, shown, table, gpd.GeoSeries(shapes, crs=4326))
-    save_product(shown, replaced.folder.name, replaced, {PAGE: page}, stored=stored)
+    page = render_atlas_page(region.name, shown, table, gpd.GeoSeries(shapes, crs=4326))
+    files = {PAGE: lambda path: path.write_text(page, encoding="utf-8", errors="replace")}
+    save_product(shown, replaced.folder.name, replaced, files, stored=stored)
     remove(region / SCRATCH)
 
 

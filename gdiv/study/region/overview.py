@@ -16,7 +16,7 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
 from gdiv.base.escaping import escape_figure, write_csv
 from gdiv.base.safe_writing import replacing, write_json
-from gdiv.figures.panels import QUANTITY, SPEED, styled
+from gdiv.figures.style import QUANTITY, SPEED, styled
 from gdiv.maps.export import write_shapes
 from gdiv.scenes.grid import box_polygon
 from gdiv.study.region.plan import OUTLINE, PRODUCTS, TABLE
@@ -78,7 +78,9 @@ def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any
 
 @styled()
 def _plot(mapped: gpd.GeoDataFrame) -> Figure:
-    figure, axes = plt.subplots(1, 2, figsize=(9, 4), sharex=True, sharey=True)
+    figure, axes = plt.subplots(
+        1, 2, figsize=(9, 4), sharex=True, sharey=True, layout="constrained"
+    )
     points = mapped.geometry.representative_point()
     synthetic = "synthetic glaciers: " if mapped.synthetic.any() else ""
     speeds = mapped.mean_speed.clip(lower=SLOW)

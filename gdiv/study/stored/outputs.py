@@ -21,9 +21,20 @@ from dask.base import tokenize
 from gdiv.base.errors import StudyError, listed
 from gdiv.base.escaping import escape_file_name, write_csv
 from gdiv.base.formats import FORMAT, FORMAT_KEY
-from gdiv.base.safe_writing import locked, remove, remove_parts, replacing, write_json
-from gdiv.figures.report import COMPANIONS, REPORT as REPORT
-from gdiv.figures.report.context import Context as Context
+from gdiv.base.safe_writing import (
+    locked,
+    remove,
+    remove_parts,
+    replacing,
+    write_json,
+    write_results,
+)
+from gdiv.figures.report_contents import (
+    COMPANIONS,
+    MAP as MAP,
+    REPORT as REPORT,
+    Context as Context,
+)
 from gdiv.maps.export import PRODUCT_FILES, write_product, write_zarr
 from gdiv.maps.targets import TARGETS
 from gdiv.maps.ticoi import years_as_cube
@@ -40,9 +51,6 @@ if TYPE_CHECKING:
 CHECKSUMS = "checksums.json"
 #: Option of the commands that names their output folder.
 OPTION = "-o"
-#: Figure that a user opens first, and the resolution of figures, dots per inch.
-MAP = "map.png"
-DPI = 150
 #: The year in the default name of an export.
 DATED = re.compile(r"-\d{4}")
 #: Store with the years of a stack in the form that TICOI loads.
@@ -74,10 +82,10 @@ def save_velocity(
     stored: "StoredMap | None" = None,
 ) -> list[str]:
     """Write a product with its summary and its maps; `further` may have tables for CSV files."""
-    from gdiv.figures.report.contents import as_png  # loads Matplotlib
+    from gdiv.figures.style import as_png  # loads Matplotlib
 
     def drawing(plot: Callable[..., Any]) -> Writer:
-        return lambda path: path.write_bytes(as_png(plot(image=context.image), velocity, DPI))
+        return lambda path: path.write_bytes(as_png(plot(image=context.image), velocity))
 
     marks = _marks(velocity)
     summary = summary | marks | {FORMAT_KEY: str(FORMAT)}
@@ -88,7 +96,9 @@ def save_velocity(
             content.append(each.to_csv())
             each = partial(write_csv, each.assign(**marks))
         writers[name] = each
-    writers |= {"errors.png": drawing(velocity.gdiv.plot), MAP: drawing(velocity.gdiv.plot_map)}
+    writers["errors.png"] = drawing(velocity.gdiv.plot)
+    if not is_stack(velocity):  # a stack shares its map with its report
+        writers[MAP] = drawing(velocity.gdiv.plot_map)
     if not identifier:
         dates = (velocity.attrs[name][:10] for name in ("date_start", "date_end"))
         identifier = escape_file_name(" ".join([velocity.attrs["matcher"], *dates]))
@@ -136,13 +146,13 @@ def save_product(
             with replacing(folder / name) as unfinished:
                 write(unfinished)
         if of_stack:
-            from gdiv.figures.report.companions import write_companions  # loads Matplotlib
+            from gdiv.figures.report import companion_files  # loads Matplotlib
 
             if stored:
                 stored.write_changed(years_as_cube, folder / YEARS)
             else:
                 write_zarr(years_as_cube(velocity), folder / YEARS)
-            write_companions(velocity, context or Context(), folder)
+            write_results(folder, companion_files(velocity, context or Context()), lambda _: True)
     return [*(path.name for path in paths), *further, *_present(folder, of_stack)]
 
 

@@ -1,7 +1,10 @@
 from .beginning import another_run as another_run, begin_notebook as begin_notebook
 from .front_page import publish_page as publish_page
-from .live_map import open_layers as open_layers, show_map as show_map
-from .mean_maps import open_means as open_means, score_means as score_means
+from .mean_maps import (
+    open_layers as open_layers,
+    open_means as open_means,
+    score_means as score_means,
+)
 from .paper_years import match_other_years as match_other_years
 from .pictures import (
     load_picture as load_picture,

@@ -5,14 +5,14 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.safe_writing import replacing
 from gdiv.checks.stakes import compare_with_surveys
+from gdiv.figures.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
 from gdiv.figures.method_names import method_label
-from gdiv.figures.report.contents import Contents
-from gdiv.figures.report.context import Context
-from gdiv.figures.report.map_data import collect_map
-from gdiv.figures.report.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
-from gdiv.figures.report.page import SECTIONS, join_sections, write_page
-from gdiv.figures.report.sections import list_surveys, state_verdict
+from gdiv.figures.report import SECTIONS, join_sections, render_page
+from gdiv.figures.report_contents import Contents, Context
+from gdiv.figures.report_map import collect_map
+from gdiv.figures.report_sections import list_surveys, state_verdict
 from gdiv.maps.years import annual_velocity
 from gdiv.study.answer import ADVICE, STACK, list_claims
 from gdiv.study.job import remove_checkpoints
@@ -83,7 +83,9 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
         study.record(key, value)
     study.save(PAGE_RESULT, {"quoted": quoted, "data": "synthetic" if study.synthetic else "real"})
     with study._publishing(study.folder, FRONT_PAGE) as written:
-        written.append(write_page(texts, data, study.folder / FRONT_PAGE))
+        with replacing(study.folder / FRONT_PAGE) as partial:
+            partial.write_text(render_page(texts, data), encoding="utf-8", errors="replace")
+        written.append(study.folder / FRONT_PAGE)
     print(f"published {FRONT_PAGE}")
 
 

@@ -2,12 +2,16 @@
 
 from collections.abc import Mapping
 
+import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.checks.mosaics import true_mosaic
 from gdiv.checks.real_data.gps import GROUPS
 from gdiv.checks.sites import average_residuals, compare_with_sites
-from gdiv.figures.stakes import plot_stakes
+from gdiv.figures.comparisons import plot_stakes
+from gdiv.figures.method_names import method_label
+from gdiv.maps.flags import is_trusted
 from gdiv.maps.years import REPEATS_LABEL
 from gdiv.paper import average_pairs
 from gdiv.study.costs import LARGE
@@ -15,7 +19,10 @@ from gdiv.study.published import CHAIN, JOINT, JOINT_MAPS, paper_stakes
 from gdiv.study.story.paper_years import average_years, open_years
 from gdiv.study.story.recipes import score_ice, with_zero_motion
 from gdiv.study.study import Study
+from gdiv.twin.truth import read_truth
 
+#: Cells of a layer of the interactive map, so that its page stays below 5 MB.
+MAX_CELLS = 40_000
 #: Columns of `score_means`, in order.
 SCORES = [
     *("rmse", "rmse_low", "rmse_high"),
@@ -50,6 +57,51 @@ def open_means(study: Study, by_year: bool = False) -> dict[str, xr.Dataset]:
             mean = average_years(list(mosaics.values()))
             maps[method] = mean.load() if mean.v.size <= LARGE else mean
     return maps if by_year else maps | {name: study.open(JOINT_MAPS[name]) for name in JOINT}
+
+
+def open_layers(
+    study: Study, stack: xr.Dataset | None = None
+) -> dict[str, tuple[xr.Dataset, pd.DataFrame]]:
+    """Open the mean map of each method and any truth, thinned for a browser, with the stakes.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has the results of notebook 06.
+    stack : xarray.Dataset, optional
+        The stack's velocity, which then comes first.
+
+    Returns
+    -------
+    dict of str to (xarray.Dataset, pandas.DataFrame)
+        By the label of the method. The maps are a ``scene``, the ``speed`` of the ice and, if the
+        method has them, its ``error`` (m/yr) and ``flagged`` (0 or 1). The table has the ``name``,
+        ``x`` and ``y`` of each stake, and its speed as ``surveyed`` and as ``mapped``.
+    """
+    masks, sites = study.open("masks").load(), study._select_stakes().sites
+    maps = dict(reversed(open_means(study).items()))
+    if stack is not None:
+        del maps[JOINT[0]]  # the labels are the stack
+        maps = {"stack": stack} | maps
+    if (truth := read_truth(study.companions, masks)) is not None:
+        maps["truth"] = true_mosaic(maps[JOINT[1]], truth)[["vx", "vy"]]
+
+    step = int(np.ceil(np.sqrt(masks.glacier.size / MAX_CELLS)))
+    ice = masks.glacier.thin(step).reset_coords(drop=True)
+    scene = np.nan_to_num(study.background()[::step, ::step]).clip(0) ** 0.5
+    grey = ice.copy(data=(255 * scene / max(scene.max(), 1e-6)).astype(np.uint8))
+    layers = {}
+    for name, whole in maps.items():
+        own = whole.thin(x=step, y=step)
+        values = {"speed": np.hypot(own.vx.values, own.vy.values)}
+        if "flags" in own:
+            values |= {"error": own.v_error.values, "flagged": ~is_trusted(own["flags"])}
+        shown = {key: ice.copy(data=each.astype("f4")).where(ice) for key, each in values.items()}
+        compared = compare_with_sites(whole, sites)
+        stakes = sites[["x", "y"]].assign(surveyed=compared.measured, mapped=compared.estimated)
+        table = stakes.dropna().rename_axis("name").reset_index()
+        layers[method_label(name)] = xr.Dataset(shown | {"scene": grey}), table
+    return layers
 
 
 def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") -> pd.DataFrame:

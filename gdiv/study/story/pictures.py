@@ -12,8 +12,8 @@ import xarray as xr
 from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_figure
 from gdiv.catalog import Source
+from gdiv.figures.comparisons import plot_scene_row, plot_speed_row
 from gdiv.figures.method_names import method_label
-from gdiv.figures.rows import plot_scene_row, plot_speed_row
 from gdiv.scenes.archive_cube import load_bands
 from gdiv.scenes.rasters import DamageError
 from gdiv.study.story.samples import load_overview

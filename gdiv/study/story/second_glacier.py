@@ -8,8 +8,8 @@ import xarray as xr
 
 from gdiv.base.errors import StudyError
 from gdiv.checks.real_data.sets import fetch_stack
+from gdiv.figures.comparisons import plot_speed_row
 from gdiv.figures.method_names import method_label
-from gdiv.figures.rows import plot_speed_row
 from gdiv.maps.flags import is_trusted
 from gdiv.raft.joint_labels import Labels, label_frames
 from gdiv.scenes.folder_stack import open_stack

@@ -1,0 +1,103 @@
+"""The contents of a report, each made once. Matplotlib loads only when a picture is drawn."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+from gdiv.checks.other_map import OtherMap
+from gdiv.maps.along_line import sample_profile
+from gdiv.maps.field import Field, ProductError
+from gdiv.maps.main_branch import find_centreline
+from gdiv.maps.periods import with_own_period
+from gdiv.maps.years import is_stack
+from gdiv.pixels.arrays import Image
+
+#: Files that `gdiv.figures.report.companion_files` may make; a user opens the report first.
+REPORT = "report.html"
+MAP = "map.png"
+PICTURES = (MAP, "speed_in_time.png", "profile_in_time.png", "trend.png")
+CENTRELINE = "centreline.geojson"
+PROFILE = "profile.csv"
+COMPANIONS = (*PICTURES, CENTRELINE, PROFILE, REPORT)
+
+
+@dataclass(frozen=True)
+class Context:
+    """Facts about a velocity that its dataset does not hold. All texts are shown as plain text."""
+
+    #: Name of the glacier.
+    name: str = ""
+    #: Scene below the maps, (H, W) on the grid of the velocity, and its date.
+    image: Image | None = None
+    image_date: str = ""
+    #: Table of `gdiv.compare_with_stakes`.
+    stakes: pd.DataFrame | None = None
+    #: Name and reason of each scene that was not used.
+    left_out: Sequence[tuple[str, str]] = ()
+    #: Warnings of the command.
+    notes: Sequence[str] = ()
+    #: Sources of the images and the outline.
+    credits: Sequence[str] = ()
+    #: Published map for comparison.
+    other_map: OtherMap | None = None
+    #: Texture of each summer (season, y, x) with its ``time``, north up, on a part of the ice.
+    summers: xr.DataArray | None = None
+
+
+class Contents:
+    """Everything that is shown of one velocity; a part that it cannot carry is missing."""
+
+    def __init__(self, velocity: xr.Dataset, context: Context) -> None:
+        self.context = replace(context, image=_upright_image(context.image, velocity))
+        self.field = Field(with_own_period(velocity).compute())
+        self.velocity = self.field.dataset
+        self.line: gpd.GeoSeries | None = None
+        self.profile: xr.Dataset | None = None
+        #: Reason for which there is no centreline.
+        self.no_line = ""
+        try:
+            self.line = find_centreline(self.field)
+            self.profile = sample_profile(self.velocity, self.line)
+        except ProductError as error:
+            self.no_line = str(error)
+
+    @cached_property
+    def pictures(self) -> dict[str, bytes]:
+        """PNG files by name."""
+        from gdiv.figures import graphs, speed_maps, style
+
+        velocity, profile, image = self.velocity, self.profile, self.context.image
+        speed_map = speed_maps.plot_speed_map(velocity, image=image)
+        figures = {MAP: style.with_heading(speed_map, velocity)}
+        if profile is not None:
+            speed_maps.draw_course(speed_map.axes[0], profile)
+            other = self.context.other_map
+            beside = {f"{other.label}, {other.period}": other.at(profile)} if other else {}
+            figures["profile.png"] = graphs.plot_speed_along(profile, beside)
+        if is_stack(velocity):
+            figures["speed_in_time.png"] = graphs.plot_speed_in_time(velocity)
+        if is_stack(velocity) and profile is not None:
+            figures["profile_in_time.png"] = graphs.plot_profile_in_time(profile)
+        if speed_maps.has_trend(velocity):
+            figures["trend.png"] = speed_maps.plot_trend(velocity, image)
+        return {name: style.as_png(figure, velocity) for name, figure in figures.items()}
+
+
+def _upright_image(image: Image | None, velocity: xr.Dataset) -> Image | None:
+    if image is None:
+        return None
+    image = np.asarray(image, np.float32)
+    shape = (velocity.sizes["y"], velocity.sizes["x"])
+    if image.shape != shape:
+        raise ProductError(
+            f"the image has the shape {image.shape}; pass one band on the grid of the velocity, "
+            f"{shape}"
+        )
+    if not np.isfinite(image).any():
+        return None
+    return image[::-1] if velocity.y[0] < velocity.y[-1] else image

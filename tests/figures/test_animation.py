@@ -1,0 +1,66 @@
+"""The rings of a report stay on the texture if, and only if, the velocity is right."""
+
+import numpy as np
+import pytest
+from browsing import needs_chromium, watch_page
+from two_layers import make_cube
+
+import gdiv
+from gdiv.figures import animation, write_report
+from gdiv.figures.animation import clearest_summers, follow_ice
+from gdiv.figures.report_contents import Contents, Context
+from gdiv.maps.field import Field
+from gdiv.maps.years import list_year_maps
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def solved():
+    cube = make_cube(standing=0.3, masked=False, later=1.25)
+    stack = gdiv.velocity_from_stack(cube)
+    return stack, clearest_summers(cube, stack)
+
+
+@pytest.mark.parametrize("factor", [1, 0.7])
+def test_rings_keep_their_texture_only_at_the_true_speed(solved, factor):
+    stack, summers = solved
+    field = Field(stack.assign(factor * stack[list_year_maps(stack, ["vx"])]))
+    seen = np.array(list(map(field.sample, summers.values, follow_ice(field, summers))))
+    first, _, last = seen[:, np.isfinite(seen).all(0)]
+    assert (np.corrcoef(first, last)[0, 1] > 0.5) == (factor == 1)
+
+
+def test_a_cloudy_scene_does_not_count(solved):
+    stack, summers = solved
+    cube = make_cube(standing=0.3, masked=False, later=1.25)
+    cube.reflectance[0] = np.random.default_rng(0).uniform(0.9, 1, cube.glacier.shape)
+    dates = [each.time.values[0] for each in (summers, clearest_summers(cube, stack))]
+    assert np.array(dates, "M8[D]").astype(str).tolist() == ["2020-08-15", "2020-08-28"]
+
+
+def test_only_a_part_of_a_large_cube_is_read(solved, monkeypatch):
+    monkeypatch.setattr(animation, "REGISTERED", 96)
+    cube = make_cube(standing=0.3, masked=False, later=1.25, width=960)
+    images = cube.reflectance.chunk(x=96).data
+    read = set()
+
+    def record(chunk, block_id):
+        read.add(block_id[-1])
+        return chunk
+
+    cube.reflectance.data = images.map_blocks(record, meta=images._meta)
+    assert np.isfinite(clearest_summers(cube, solved[0])).any()
+    assert read <= {0, 1}
+
+
+@needs_chromium
+def test_the_summers_play_and_can_be_stopped(solved, browser, tmp_path):
+    stack, summers = solved
+    path = write_report(Contents(stack, Context(summers=summers)), tmp_path / "report.html")
+    page, requests, errors = watch_page(browser, width=390, height=800)
+    page.goto(path.as_uri())
+    frames = page.locator("#motion svg")
+    page.locator("#motion button", has_text="2021").click()
+    assert [each.is_visible() for each in frames.all()] == [False, True, False]
+    assert requests == [path.as_uri()] and not errors

@@ -1,0 +1,123 @@
+"""The report states the result, answers clicks offline, and shows users' text as text."""
+
+import subprocess
+import sys
+
+import numpy as np
+import pandas as pd
+import pyproj
+import pytest
+from browsing import needs_chromium, watch_page
+from core_install import BLOCK
+from known_flow import CENTRE, make_channel, make_flow, with_years
+from yearly_maps import with_time_axis
+
+from gdiv.figures.report_contents import COMPANIONS
+from gdiv.study.stored.outputs import Context, check_outputs, save_product
+from gdiv.study.stored.replaced import Replaced
+
+pytestmark = pytest.mark.slow
+TEXT = "Glacier d'Été </script><i>A & B</i> $name $\\x$"
+
+
+@pytest.fixture(scope="module")
+def folder(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("report")
+    stack = with_years(make_flow(lambda x, y: (40 + 10 * np.sign(x) + 5 * np.sign(y), 0 * y)))
+    stack.flags_2023[:50, 100:] |= 1024
+    stack["flags"][:, 80:120] |= 1024  # the middle of the centreline
+    row = {"name": TEXT, "year": 2021, "measured": 50.0, "estimated": 53.0, "difference": 3.0}
+    image = np.random.default_rng(0).random(stack.v.shape)
+    context = Context(TEXT, image, TEXT, pd.DataFrame([row]), [(TEXT, "cloud")], [TEXT], [TEXT])
+    save_product(stack, "test", Replaced(folder), {}, context=context)
+    return folder
+
+
+def click(page, east, north):
+    """Click a place, in metres from the middle of a map that fills the width."""
+    box = page.locator("#map").bounding_box()
+    x, y = np.array([east, -north]) * box["width"] / 2000
+    page.click("#map", position={"x": box["width"] / 2 + x, "y": box["height"] / 2 + y})
+    return page.inner_text("#point")
+
+
+def test_a_stack_is_saved_with_its_report_pictures_and_profile(folder):
+    faults = check_outputs(folder)
+    assert {*COMPANIONS, "years.zarr", "v_trend.tif"} <= set(faults) and not any(faults.values())
+    profile = pd.read_csv(folder / "profile.csv")
+    np.testing.assert_allclose(profile.v_2023, 0.8 * profile.v, atol=0.002)
+    assert profile.synthetic.all()
+
+
+@needs_chromium
+@pytest.mark.parametrize("width", [1200, 360])
+def test_the_map_answers_clicks_without_a_network(folder, browser, width):
+    page, requests, errors = watch_page(browser, width=width, height=900)
+    page.goto((folder / "report.html").as_uri())
+    assert page.evaluate("document.documentElement.scrollWidth") <= width
+    opening = page.inner_text("#point").partition("2021\t")[0]  # the mean of all years
+    assert "±" in opening and "filled" not in opening
+    values = click(page, 505, 155)
+    for text in ("55.0 ± 2.0", "66.0 ± 1.0", "-11.0 ± 0.5", "filled by the prior"):
+        assert text in values
+    north, east = pyproj.Transformer.from_crs(32632, 4326).transform(*np.add(CENTRE, (505, 155)))
+    stated = [float(part.split("°")[0]) for part in page.inner_text("#point h3").split(",")]
+    assert stated == pytest.approx([north, east], abs=2e-4)
+    assert page.locator("#point circle").count() == 3
+    values = click(page, -505, -155)
+    assert "25.0 ± 2.0" in values and "filled" not in values
+    assert "Click a point on the ice" in click(page, 200, 420)
+
+    pictures = set()
+    for button, legend in {"2021": "2021-08-15", "2023": "2023-08-15", "Trend": "per year"}.items():
+        page.click(f"button:text-is('{button}')")
+        assert legend in page.inner_text("#legend")
+        pictures.add(page.evaluate("document.getElementById('map').toDataURL()"))
+    assert len(pictures) == 3
+    page.click("#closer")
+    assert "55.0 ± 2.0" in click(page, 200, 420)
+    assert not errors and len([url for url in requests if not url.startswith("data:")]) == 1
+    page.close()
+
+
+@needs_chromium
+def test_without_scripts_the_page_has_its_words_and_still_pictures(folder, browser):
+    page = browser.new_page(java_script_enabled=False)
+    page.goto((folder / "report.html").as_uri())
+    verdict = page.inner_text("#verdict")
+    assert all(text in verdict for text in ("40.0 ± 0.9 m/yr", "slowed by 20", "synthetic"))
+    assert "differ by 3.0 m/yr" in page.inner_text("main") and page.locator("img").count() == 5
+    assert page.title() == TEXT and page.text_content("body").count(TEXT) == 6
+    assert page.locator("i").count() == 0
+    page.close()
+
+
+def test_a_failed_older_stack_states_no_speed(tmp_path):
+    stack = with_years(make_flow(lambda x, y: (0 * x, 0 * y))).assign_attrs(verdict="add scenes")
+    older = with_time_axis(stack).drop_vars(
+        ["v_trend", "glacier_speed", "annual_v_change_error", "annual_flags"]
+    )
+    text = older.gdiv.to_report(tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "No result: add scenes." in text and "moves at" not in text
+    assert "There is no centreline" in text and "only a part of any change" in text
+
+
+def test_a_pair_warns_of_its_bias_and_claims_no_cross_validation(tmp_path):
+    pair = make_channel().assign_attrs(scene_dates="2020-08-15 2021-08-15", pairs=1, travel_years=1)
+    text = pair.gdiv.to_report(tmp_path / "report.html").read_text(encoding="utf-8")
+    assert "one pair of images, which can read too slow" in text
+    assert "none to hold out" in text and "Cross-validation" not in text
+
+
+def test_a_large_noisy_stack_stays_below_ten_megabytes(tmp_path):
+    noise = np.random.default_rng(0).random((3, 1000, 1000), np.float32)
+    mean = make_flow(lambda x, y: 90 * noise[:2], lambda x, y: abs(y) < 4900, noise.shape[1:])
+    stack = with_years(mean, {year: 1 + (year - 2020) / 20 for year in range(2017, 2024)})
+    assert stack.gdiv.to_report(tmp_path / "report.html", image=noise[2]).stat().st_size < 10e6
+
+
+def test_the_core_install_reports_on_a_single_map(tmp_path):
+    make_channel().gdiv.to_netcdf(tmp_path / "map.nc")
+    code = "import gdiv, xarray; xarray.load_dataset('map.nc').gdiv.to_report('report.html')"
+    subprocess.run([sys.executable, "-c", BLOCK + code], cwd=tmp_path, check=True)
+    assert "40.0 ± 2.0 m/yr" in (tmp_path / "report.html").read_text(encoding="utf-8")
