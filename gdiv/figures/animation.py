@@ -18,6 +18,7 @@ from gdiv.maps.field import Field, Points
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.contrast import read_weights
 from gdiv.raft.joint_costs import REMOVED, stationary_part
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import mask_passing_edges, sample_places, share_bare
@@ -59,12 +60,13 @@ def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None
     row, column = np.unravel_index(nearby.argmax(), trusted.shape)
     centre = {"y": float(stack.y[row]), "x": float(stack.x[column])}
 
-    # 2. Read the first band of the solved scenes around it.
+    # 2. Read the solved scenes around it, in the band that counted most.
     dates = np.datetime_as_string(cube.time.values, "D")
     solved = np.flatnonzero(np.isin(dates, stack.attrs["scene_dates"].split()))
     chosen = solved[np.unique(np.linspace(0, len(solved) - 1, SCENES, dtype=int))]
-    part = _around(cube.isel(scene=chosen, band=[0]), centre, REGISTERED)
-    part = standardise_cube(part, None, MIN_SIDE)
+    part = standardise_cube(_around(cube.isel(scene=chosen), centre, REGISTERED), None, MIN_SIDE)
+    weights = read_weights(stack.attrs["bands"])
+    part = part.isel(band=[np.argmax([weights.get(str(name), 0) for name in part.band.values])])
     moves = stack.v.copy(data=speed > 2 * error).sel(y=part.y, x=part.x, method="nearest")
 
     summers = _average_summers(part, moves.values)

@@ -18,6 +18,7 @@ from gdiv.maps.headline import STILL_KEY
 from gdiv.maps.periods import PART_OF_YEAR
 from gdiv.maps.standard_errors import median_resolution
 from gdiv.maps.years import REPEATS_LABEL, list_years
+from gdiv.pixels.contrast import read_weights
 from gdiv.scenes.sensors import SENTINEL_2, name_colour
 
 Attributes: TypeAlias = Mapping[Any, Any]
@@ -128,25 +129,19 @@ def _describe_scenes(field: Field) -> list[str]:
     return sentences
 
 
-def _weigh_bands(attributes: Attributes) -> dict[str, float]:
-    """Read an attribute such as "B08 0.52, B02 0.48"."""
-    weights = re.findall(r"(?:^|, )(.+?) (\d\.\d\d)(?=,|$)", str(attributes.get("bands", "")))
-    return {name: float(weight) for name, weight in weights}
-
-
 def _name_sensor(field: Field) -> str:
     attributes = field.dataset.attrs
     if "sensor" in attributes:
         return str(attributes["sensor"])
     # No other sensor has bands of these names with pixels of 10 m.
-    bands = set(_weigh_bands(attributes))
+    bands = set(read_weights(attributes.get("bands", "")))
     is_sentinel = bands and bands <= {"B02", "B03", "B04", "B08"}
     return SENTINEL_2.name if is_sentinel and attributes.get("solved_pixel") == 10 else ""
 
 
 def _name_bands(field: Field) -> list[str]:
     sensor, words = _name_sensor(field), []
-    for band, weight in _weigh_bands(field.dataset.attrs).items():
+    for band, weight in read_weights(field.dataset.attrs.get("bands", "")).items():
         if weight >= MIN_WEIGHT and not UNNAMED.fullmatch(band):
             colour = name_colour(band, sensor) or band
             words.append(BAND_WORDS.get(colour, colour))

@@ -5,6 +5,7 @@ optical flow fails on real scenes. Local contrast removes the local mean and div
 spread. It keeps the texture that moves with the ice and removes most of the effect of illumination.
 """
 
+import re
 from collections.abc import Iterable
 from functools import partial
 from itertools import compress, pairwise
@@ -196,6 +197,12 @@ def merge_bands(images: Image) -> tuple[Image, Series]:
 def describe_weights(names: Iterable[str], weights: Series) -> str:
     """List bands with their weights, for the attributes of a product."""
     return ", ".join(f"{name} {weight:.2f}" for name, weight in zip(names, weights, strict=True))
+
+
+def read_weights(text: str) -> dict[str, float]:
+    """Read the text of `describe_weights`."""
+    weights = re.findall(r"(?:^|, )(.+?) (\d\.\d\d)(?=,|$)", text)
+    return {name: float(weight) for name, weight in weights}
 
 
 def _busiest(valid: Image) -> tuple[slice, ...]:

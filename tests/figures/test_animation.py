@@ -6,8 +6,9 @@ from browsing import needs_chromium, watch_page
 from two_layers import make_cube
 
 import gdiv
-from gdiv.figures import animation, write_report
+from gdiv.figures import animation
 from gdiv.figures.animation import clearest_summers, follow_ice
+from gdiv.figures.report import write_report
 from gdiv.figures.report_contents import Contents, Context
 from gdiv.maps.field import Field
 from gdiv.maps.years import list_year_maps

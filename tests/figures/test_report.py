@@ -86,7 +86,7 @@ def test_without_scripts_the_page_has_its_words_and_still_pictures(folder, brows
     page.goto((folder / "report.html").as_uri())
     verdict = page.inner_text("#verdict")
     assert all(text in verdict for text in ("40.0 ± 0.9 m/yr", "slowed by 20", "synthetic"))
-    assert "differ by 3.0 m/yr" in page.inner_text("main") and page.locator("img").count() == 5
+    assert "differ by 3.0 m/yr" in page.inner_text("main") and page.locator("main img").count() == 5
     assert page.title() == TEXT and page.text_content("body").count(TEXT) == 6
     assert page.locator("i").count() == 0
     page.close()
