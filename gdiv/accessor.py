@@ -44,13 +44,15 @@ class GdivAccessor:
         return upgrade(self._given)
 
     @expanding_home
-    def to_geotiff(self, folder: str | Path) -> list[Path]:
+    def to_geotiff(self, folder: str | Path, keep_flagged: bool = False) -> list[Path]:
         """Write speed, its components and its error as cloud-optimised GeoTIFFs.
 
         Parameters
         ----------
         folder : path
-            Output folder; created if it does not exist.
+            Output folder; created if it does not exist. Only gdiv's own GeoTIFFs are replaced.
+        keep_flagged : bool, optional
+            Keep the vectors in doubt, which otherwise have no value. Read them with ``flags.tif``.
 
         Returns
         -------
@@ -60,18 +62,19 @@ class GdivAccessor:
             dataset has them, and ``count.tif`` for years.
             NaN is no data. Several years become bands.
         """
-        from gdiv.maps.export import write_geotiffs
+        from gdiv.maps.geotiffs import write_geotiffs
 
-        return write_geotiffs(self._require(), Path(folder))
+        return write_geotiffs(self._require(), Path(folder), keep_flagged)
 
     @expanding_home
     def to_zarr(self, path: str | Path, packed: bool = False) -> Path:
-        """Write a Zarr store; an existing one is replaced only once the new one is complete.
+        """Write all variables as a Zarr store.
 
         Parameters
         ----------
         path : path
-            Store, such as ``velocity.zarr``. A folder with other content is not replaced.
+            Store, such as ``velocity.zarr``. It replaces only an earlier velocity of gdiv, and only
+            once it is complete.
         packed : bool, optional
             Store velocities as 16-bit integers with a scale, which takes half the space.
 
@@ -91,7 +94,8 @@ class GdivAccessor:
         Parameters
         ----------
         path : path
-            File, such as ``velocity.nc``. An existing one is replaced once the new one is complete.
+            File, such as ``velocity.nc``. It replaces only an earlier velocity of gdiv, and only
+            once it is complete.
 
         Returns
         -------
@@ -136,7 +140,7 @@ class GdivAccessor:
         dem : path, optional
             Elevation model; IGM needs it unless `grid` has a surface or a bed.
         keep_flagged : bool, optional
-            Keep the vectors in doubt where no flag marks them: for models, and in years for QGIS.
+            Keep the vectors in doubt for models and QGIS; netCDF always has them, with their flags.
         overwrite : bool, optional
             Replace an earlier export.
 

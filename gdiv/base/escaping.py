@@ -24,7 +24,12 @@ MAX_NAME = 120
 
 def write_csv(table: pd.DataFrame, path: Path) -> None:
     """Write a table without its index; text that a spreadsheet would run gets an apostrophe."""
-    _replace_in_text(table, FORMULA.format(""), "'").to_csv(path, index=False)
+    path.write_bytes(encode_csv(table))
+
+
+def encode_csv(table: pd.DataFrame) -> bytes:
+    """Make the content of the file of `write_csv`."""
+    return _replace_in_text(table, FORMULA.format(""), "'").to_csv(index=False).encode()
 
 
 def read_csv(path: Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:

@@ -50,11 +50,11 @@ def write_results(
         require_replaceable(path, is_own)
     stale = [path for path in stale if path.exists() and is_own(path)]
 
-    folder.mkdir(parents=True, exist_ok=True)
     finished = {path: temporary_name(path) for path in paths}
     try:
         # 2. Finish every new file beside its place. The earlier ones can be read meanwhile.
         for partial, content in zip(finished.values(), contents.values(), strict=True):
+            partial.parent.mkdir(parents=True, exist_ok=True)
             remove(partial)
             if callable(content):
                 content(partial)
@@ -103,6 +103,11 @@ def has_mark(pattern: bytes) -> IsOwn:
             return re.search(pattern, file.read(HEAD)) is not None
 
     return is_marked
+
+
+def is_kept_elsewhere(_: Path) -> bool:
+    """Admit any file, in a folder whose owner has first kept a copy in ``replaced``."""
+    return True
 
 
 def temporary_name(path: Path, state: str = "part") -> Path:

@@ -10,17 +10,14 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import check_limit, listed
-from gdiv.maps.export import write_compressed, write_netcdf
+from gdiv.maps import TARGETS
+from gdiv.maps.export import write_dataset, write_netcdf
 from gdiv.maps.field import Field, ProductError
-from gdiv.maps.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid
-from gdiv.maps.model_grid import read_model_file
+from gdiv.maps.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid, read_model_file
 from gdiv.maps.products import reproject_velocity
-from gdiv.maps.qgis_layers import SPEED_STYLE, write_layers
+from gdiv.maps.qgis import SPEED_STYLE, write_layers
 from gdiv.maps.years import list_years, select_year
 from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
-
-#: Programs and formats of ``gdiv export``, with the default name of each export.
-TARGETS = {"netcdf": "velocity.nc", "igm": "igm.nc", "oggm": "oggm.nc", "qgis": "qgis"}
 
 
 @dataclass(frozen=True)
@@ -44,20 +41,18 @@ def export_velocity(velocity: xr.Dataset, target: str, path: Path, request: Requ
     grid, own = _choose_grid(velocity, request)
     if verdict := velocity.attrs.get("verdict"):
         warnings.warn(verdict, stacklevel=4)
-    path.parent.mkdir(parents=True, exist_ok=True)
     if target in ("igm", "oggm"):
         observed = place_on_grid(Field(velocity), grid, request.keep_flagged)
         if target == "igm":
             model = arrange_for_igm(observed, own, request.dem)
         else:
             model = arrange_for_oggm(observed, own)
-        write_compressed(model, path)
-        return path
+        return write_dataset(model, path)
     if grid != velocity.odc.geobox:
         velocity = reproject_velocity(velocity.compute(), grid, abs(grid.resolution.x))
     if target == "netcdf":
         return write_netcdf(velocity, path)
-    write_layers(Field(velocity), path, request.keep_flagged)
+    write_layers(velocity, path, request.keep_flagged)
     return path
 
 

@@ -12,8 +12,8 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.home import expand_home
-from gdiv.base.safe_writing import replacing
-from gdiv.maps.export import require_replaceable
+from gdiv.base.safe_writing import require_replaceable, write_result
+from gdiv.maps.export import is_own_store
 from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import PATCH, distance_from, local_mean
@@ -150,9 +150,7 @@ class Labels:
         if self._store is None:
             velocity = self.stack.load()
         else:
-            self._store.parent.mkdir(parents=True, exist_ok=True)
-            with replacing(self._store) as partial:
-                self.stack.write(partial)
+            write_result(self._store, self.stack.write, is_own_store)
             velocity = xr.open_zarr(self._store, decode_coords="all")
         return with_crs_of(restore_order(velocity, self.stack.cube), self.stack.cube)
 
@@ -199,5 +197,5 @@ def label_frames(
     """
     folder, path = (Path(expand_home(each)) if each else None for each in (checkpoints, store))
     if path:
-        require_replaceable(path)
+        require_replaceable(path, is_own_store)
     return Labels(standardise_cube(cube, masks, MIN_SIDE), max_speed, folder, path)

@@ -10,13 +10,13 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import torch
-from safetensors import safe_open
+from safetensors import SafetensorError, safe_open
 from safetensors.torch import save
 
 from gdiv.base.errors import FixableError
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.home import expanding_home
-from gdiv.base.safe_writing import replacing
+from gdiv.base.safe_writing import has_mark, write_result
 from gdiv.raft.device import torch_in_float32
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig
@@ -40,7 +40,8 @@ def save_weights(network: Any, path: str | Path, **card: Any) -> None:
     network : torch.nn.Module
         Either RAFT, on any device.
     path : path
-        File to write, completely or not at all. Its folder is created.
+        File to write, completely or not at all; it replaces only weights of gdiv. Its folder is
+        created.
     **card
         Documentation of the training: numbers, strings, and lists and dictionaries of them. It
         adds to the card that the network has from its training or from `load_weights`.
@@ -134,10 +135,18 @@ def _select_fields(sizes: dict[str, Any], config: type[RaftConfig]) -> dict[str,
 def write_tensors(path: Path, tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> None:
     """Write a safetensors file, completely or not at all."""
     tensors = {name: value.contiguous().cpu() for name, value in tensors.items()}
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with replacing(path) as partial:
-        # `save_file` makes files that other users cannot read.
-        partial.write_bytes(save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}))
+    # `save_file` makes files that other users cannot read.
+    write_result(path, save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}), _are_own_tensors)
+
+
+def _are_own_tensors(path: Path) -> bool:
+    """Recognise a file of `write_tensors`; before format 2, it had only its sizes and its card."""
+    try:
+        with safe_open(path, "pt") as file:
+            metadata = file.metadata() or {}
+    except (SafetensorError, OSError):  # a file that was cut off still has its header
+        return has_mark(rb'(?s)^.{8}\{"__metadata__".*"gdiv_format"')(path)
+    return FORMAT_KEY in metadata or metadata.keys() == {"config", "card"}
 
 
 class RetiredNetworkError(FixableError, ValueError):

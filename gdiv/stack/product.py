@@ -15,8 +15,8 @@ from gdiv.base.errors import InputError
 from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
-from gdiv.base.safe_writing import replacing
-from gdiv.maps.export import require_replaceable
+from gdiv.base.safe_writing import write_result
+from gdiv.maps.export import is_own_store
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
 from gdiv.maps.products import CF_ATTRIBUTES
 from gdiv.maps.tiled import StoredMap, Tile, list_tiles, write_tiles
@@ -102,7 +102,7 @@ def velocity_from_stack(
         same pixels, masks, options and code. Delete the folder when you have saved the result.
     store : str or pathlib.Path, optional
         Zarr store to which the maps are written tile by tile, for areas that exceed the memory.
-        The result is then lazy. An existing store is replaced once the new one is complete.
+        The result is then lazy. It replaces only an earlier velocity of gdiv, once it is complete.
 
     Returns
     -------
@@ -156,11 +156,12 @@ def solve_cube(
     if store is None:
         return SolvedStack(cube, settings, max_speed, fill, folder).load()
     store = Path(expand_home(store))
-    require_replaceable(store)
-    store.parent.mkdir(parents=True, exist_ok=True)
-    with TemporaryDirectory(dir=store.parent) as scratch, replacing(store) as partial:
-        SolvedStack(cube, settings, max_speed, fill, folder or Path(scratch)).write(partial)
-    return xr.open_zarr(store, decode_coords="all")
+
+    def solve(path: Path) -> None:
+        with TemporaryDirectory(dir=path.parent) as scratch:
+            SolvedStack(cube, settings, max_speed, fill, folder or Path(scratch)).write(path)
+
+    return xr.open_zarr(write_result(store, solve, is_own_store), decode_coords="all")
 
 
 class SolvedStack:

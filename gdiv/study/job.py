@@ -17,7 +17,7 @@ import xarray as xr
 
 import gdiv
 from gdiv.base.parallel import load_in_task
-from gdiv.base.safe_writing import remove
+from gdiv.base.safe_writing import Content, remove
 from gdiv.figures.animation import clearest_summers
 from gdiv.maps import tiled
 from gdiv.maps.export import STORE
@@ -29,7 +29,7 @@ from gdiv.pixels.windows import whole_of
 from gdiv.stack.checkpoints import CHECKPOINTS, remove_blocks
 from gdiv.stack.covers import share_bare
 from gdiv.stack.summary import SUMMARISED, SUMMARISED_YEARLY, summarise_stack
-from gdiv.study.stored.outputs import Context, Writer, save_velocity
+from gdiv.study.stored.outputs import Context, save_velocity
 from gdiv.study.stored.replaced import Replaced
 
 #: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
@@ -130,7 +130,7 @@ def write_stack(
     context: Context,
     replaced: Replaced,
     identifier: str = "",
-    further: Mapping[str, Writer | pd.DataFrame] | None = None,
+    further: Mapping[str, Content | pd.DataFrame] | None = None,
 ) -> list[str]:
     """Write a stack with its notes to the locked ``replaced.folder``; list the files."""
     solved = solved.with_notes(context.notes)

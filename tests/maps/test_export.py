@@ -11,8 +11,11 @@ import pytest
 import rioxarray
 import xarray as xr
 
+from gdiv.base.safe_writing import is_kept_elsewhere, write_results
 from gdiv.maps import export, products
 from gdiv.maps.flags import FLAGS, flag_pixels
+from gdiv.maps.geotiffs import write_geotiffs
+from gdiv.maps.product_files import plan_product
 from gdiv.scenes.grid import with_crs
 
 
@@ -51,7 +54,7 @@ def test_products_open_unchanged_in_other_tools(tmp_path):
     )
     from rio_cogeo import cog_validate
 
-    for path in export.write_geotiffs(product, tmp_path):
+    for path in write_geotiffs(product, tmp_path):
         assert cog_validate(path)[0]
         tif = rioxarray.open_rasterio(path).squeeze("band")
         assert np.array_equal(tif.values, product[path.stem].values, equal_nan=True)
@@ -62,7 +65,7 @@ def test_products_open_unchanged_in_other_tools(tmp_path):
     import pystac
     from pystac.validation import validate_dict
 
-    file = export.write_stac_item(product, sorted(tmp_path.glob("*.tif")), "test", tmp_path)
+    *_, file = write_results(tmp_path, plan_product(product, "test"), is_kept_elsewhere)
     item = pystac.Item.from_file(str(file))
     validate_dict(json.loads(file.read_text(encoding="utf-8")), extensions=[])
     assert item.properties["start_datetime"].startswith("2020-08-18")
@@ -103,7 +106,7 @@ def test_packing_rounds_to_half_a_step_and_keeps_missing_data(tmp_path, fastest,
 )
 def test_command_line_tools_of_gdal_read_all_products(tmp_path):
     product = make_product()
-    export.write_geotiffs(product, tmp_path)
+    write_geotiffs(product, tmp_path)
     export.write_zarr(product, tmp_path / "v.zarr")
     export.write_zarr(product, tmp_path / "packed.zarr", packed=True)
 
@@ -136,7 +139,7 @@ def test_flags_reach_every_product_as_bits(tmp_path):
     product["count"][20:] = 2
     product["count"][:4] = 0
     product["flags"] = flag_pixels(product, product["count"].copy(data=ice))
-    files = export.write_geotiffs(product, tmp_path)
+    files = write_geotiffs(product, tmp_path)
     read = rioxarray.open_rasterio(tmp_path / "flags.tif").squeeze("band")
     assert len(files) == 7 and read.dtype == np.int16
     assert read[2, 2] == FLAGS["no_vector"] + FLAGS["few_pairs"] + FLAGS["outside_outline"]

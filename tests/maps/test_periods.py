@@ -10,9 +10,10 @@ import xarray as xr
 from yearly_maps import make_stack, make_years
 
 import gdiv
-from gdiv.maps.export import write_product
+from gdiv.base.safe_writing import is_kept_elsewhere, write_results
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import period_attributes, without_period
+from gdiv.maps.product_files import plan_product
 
 #: Ways to a part of the years, and its first and last day.
 PARTS = {
@@ -39,7 +40,7 @@ def read_tags(path):
 def test_every_format_has_the_dates_of_the_selected_years(part, tmp_path):
     select, start, end = PARTS[part]
     velocity = select(make_years())
-    write_product(velocity, tmp_path, "test")
+    write_results(tmp_path, plan_product(velocity, "test"), is_kept_elsewhere)
     tags = read_tags(tmp_path / "flags.tif")
     assert (tags["DATE_START"], tags["DATE_END"]) == (start, end)
     title = f"Surface velocity from a stack of 2 scenes, {start} to {end}"
@@ -78,7 +79,7 @@ def test_a_mean_by_xarray_has_no_dates_rather_than_those_of_all_years(tmp_path):
         tags = read_tags(mean.gdiv.to_geotiff(tmp_path)[0])
         assert "DATE_END" not in tags and "2023" not in tags["TIFFTAG_DOCUMENTNAME"]
     with pytest.raises(ValueError, match="mean_over_time"):
-        write_product(mean, tmp_path, "test")
+        plan_product(mean, "test")
 
 
 def test_a_mean_over_time_is_weighted_and_has_no_value_where_a_year_has_none():

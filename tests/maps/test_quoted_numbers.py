@@ -13,7 +13,7 @@ from gdiv.maps.flags import DOUBTS, FLAGS, share_flagged
 from gdiv.maps.headline import find_headline
 from gdiv.stack.statement import Errors, with_change
 from gdiv.stack.verdict import give_verdict
-from gdiv.study.stored.outputs import recording_outputs
+from gdiv.study.stored.outputs import write_outputs
 from gdiv.study.stored.replaced import Replaced
 
 GATE = line((0, -450), (0, 450))
@@ -123,8 +123,7 @@ def test_every_feature_has_one_row_with_its_own_columns():
 
 def test_an_export_leaves_with_its_result_and_a_users_copy_is_named(tmp_path, capsys):
     def write(content):
-        with recording_outputs(Replaced(tmp_path), ["v.tif"], content):
-            (tmp_path / "v.tif").write_text(content)
+        write_outputs(Replaced(tmp_path), {"v.tif": content}, content)
 
     write("first")
     make_channel().assign_attrs(source="gdiv 1").gdiv.export("oggm", tmp_path / "oggm.nc")

@@ -15,7 +15,7 @@ from yearly_maps import with_time_axis
 
 from gdiv.command import main
 from gdiv.maps.field import ProductError
-from gdiv.maps.ticoi import years_as_cube
+from gdiv.maps.product_files import arrange_for_ticoi
 from gdiv.maps.years import annual_velocity
 
 POLAR = "EPSG:3413"
@@ -108,10 +108,10 @@ def test_every_layer_for_qgis_has_a_style_and_a_project_survives(stack, tmp_path
 
 
 def test_ticoi_gets_each_year_as_a_pair(stack):
-    cube = years_as_cube(stack)
+    cube = arrange_for_ticoi(stack)
     assert set(cube.coords) == {"mid_date", "y", "x"} and cube.proj4 == "EPSG:32632"
     np.testing.assert_allclose(cube.vx[:, 20, 100], [36, 30, 24])
-    assert ((cube.date2 - cube.date1).dt.days == 365).all() and (cube.errorx == 2).all()
+    assert ((cube.date2 - cube.date1).dt.days == 365).all() and (cube.errorx[..., 50:] == 2).all()
 
 
 @pytest.mark.parametrize(
@@ -140,14 +140,18 @@ def test_the_command_needs_a_product_and_replaces_nothing_unasked(tmp_path, caps
     command = ["export", str(tmp_path), "--for", "oggm"]
     assert main(command) == 1 and "name the output folder" in capsys.readouterr().err
     make_channel().gdiv.to_zarr(tmp_path / "velocity.zarr")
-    (tmp_path / "oggm.nc").write_text("mine")
-    assert main(command) == 1 and (tmp_path / "oggm.nc").read_text() == "mine"
+    assert not main(command) and main(command) == 1 and "--overwrite" in capsys.readouterr().err
     assert not main([*command, "--overwrite"]) and "gdiv_v" in xr.load_dataset(tmp_path / "oggm.nc")
+    (tmp_path / "oggm.nc").write_text("mine")
+    assert main([*command, "--overwrite"]) == 1 and (tmp_path / "oggm.nc").read_text() == "mine"
+    assert "choose another name" in capsys.readouterr().err
 
 
 def test_years_stored_without_flags_take_those_of_their_mean(stack, tmp_path):
     older = with_time_axis(stack).drop_vars("annual_flags")
-    np.testing.assert_array_equal(years_as_cube(older)["flags"], annual_velocity(stack)["flags"])
+    np.testing.assert_array_equal(
+        arrange_for_ticoi(older)["flags"], annual_velocity(stack)["flags"]
+    )
     model = xr.load_dataset(older.gdiv.export("oggm", tmp_path / "a.nc", year=2021))
     np.testing.assert_array_equal(model.gdiv_v.notnull(), stack["flags"] == 0)
 

@@ -107,3 +107,13 @@ def test_a_network_whose_layers_are_gone_refuses_to_run_and_names_the_remedy(ret
     for use in uses:
         with pytest.raises(ValueError, match="no longer has the layers.*velocity_from_raft"):
             use()
+
+
+def test_weights_replace_only_weights_of_gdiv(tmp_path):
+    path = tmp_path / "w.safetensors"
+    save_file({"a": torch.ones(1)}, path, {"config": "{}", "card": "{}"})  # before format 2
+    for _ in range(2):
+        weights.save_weights(make_network(), path)
+    save_file({"a": torch.ones(1)}, path)
+    with pytest.raises(FileExistsError, match="choose another name"):
+        weights.save_weights(make_network(), path)

@@ -257,7 +257,7 @@ def test_a_reopened_store_can_be_exported(velocity, tmp_path, packed):
 
 def test_a_store_replaces_nothing_else(velocity, tmp_path):
     velocity.gdiv.to_geotiff(tmp_path)
-    with pytest.raises(FileExistsError, match="is not a Zarr store; choose another name"):
+    with pytest.raises(FileExistsError, match="choose another name"):
         velocity.gdiv.to_zarr(tmp_path)
     assert (tmp_path / "v.tif").exists()
     for _ in range(2):

@@ -89,7 +89,7 @@ def test_a_blend_of_one_block_equals_its_pixels(solved, shaped):
 
 def test_a_folder_with_other_files_is_not_replaced(cube, tmp_path):
     (tmp_path / "own.txt").touch()
-    with pytest.raises(FileExistsError, match="not a Zarr store"):
+    with pytest.raises(FileExistsError, match="choose another name"):
         gdiv.velocity_from_stack(cube, store=tmp_path)
 
 

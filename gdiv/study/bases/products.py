@@ -7,6 +7,7 @@ from pathlib import Path
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.safe_writing import remove
 from gdiv.checks.stakes import compare_with_surveys
 from gdiv.maps.export import STORE, write_zarr
 from gdiv.study.bases.figures import StudyFigures
@@ -62,7 +63,7 @@ class StudyProducts(StudyFigures):
         stable = self.open("masks").stable.load()
         if product.chunks:  # it exceeds the memory, so it is read tile by tile
             store = self.folder / CHECKPOINTS / JOINED / STORE
-            store.parent.mkdir(parents=True, exist_ok=True)
+            remove(store)
             write_zarr(product.drop_encoding(), store)
             solved = Solved.of_store(StoredMap(store), stable.values)
         else:
@@ -70,7 +71,7 @@ class StudyProducts(StudyFigures):
         image = self.background()[:: solved.step, :: solved.step]
         context = Context(self.subject, image, stakes=stakes)
         with self._publishing(folder, "*") as written:  # which keeps what is overwritten
-            replaced = Replaced(folder, overwrite=True)
+            replaced = Replaced(folder, overwrite=True, is_done=True)
             names = write_stack(solved, context, replaced, f"{self._identifier}-stack")
             written += [folder / name for name in (*names, CHECKSUMS)]
         if solved.stored:

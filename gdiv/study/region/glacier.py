@@ -3,7 +3,6 @@
 Each step stores its result in the folder of its study, and is skipped if that exists.
 """
 
-from functools import partial
 from typing import Any
 
 import xarray as xr
@@ -11,7 +10,7 @@ import xarray as xr
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record
 from gdiv.base.safe_writing import locked, remove_parts, write_json
-from gdiv.maps.export import write_shapes
+from gdiv.maps.export import encode_shapes
 from gdiv.maps.field import Field
 from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
 from gdiv.maps.headline import find_headline
@@ -83,7 +82,7 @@ def _describe_stack(study: Study, product: xr.Dataset) -> Context:
 def _publish(study: Study, replaced: Replaced) -> None:
     product = stack_product(study)
     outline = study.outline().to_crs(4326).dissolve()[["geometry"]]
-    further = {OUTLINE: partial(write_shapes, outline, driver="GeoJSON", layer="outline")}
+    further = {OUTLINE: encode_shapes(outline, "GeoJSON", "outline")}
     solved = Solved.of(product, study.open("masks").stable.load())
     context = _describe_stack(study, product)
     write_stack(solved, context, replaced.within(PRODUCTS), f"{study.key}-{STACK}", further)

@@ -2,6 +2,7 @@
 
 import json
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,14 +15,14 @@ from matplotlib.colors import LogNorm, Normalize
 from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
-from gdiv.base.escaping import escape_figure, write_csv
-from gdiv.base.safe_writing import replacing, write_json
+from gdiv.base.escaping import encode_csv, escape_figure
+from gdiv.base.safe_writing import Content
 from gdiv.figures.style import QUANTITY, SPEED, styled
-from gdiv.maps.export import write_shapes
+from gdiv.maps.export import encode_shapes
 from gdiv.scenes.grid import box_polygon
 from gdiv.study.region.plan import OUTLINE, PRODUCTS, TABLE
 
-#: Files that `write_summary` may write.
+#: Files that `plan_summary` may make.
 SUMMARY_FILES = (TABLE, "collection.json", "map.gpkg", "map.png")
 #: Minimum speed on the colour scale, m/yr.
 SLOW = 1.0
@@ -29,28 +30,27 @@ SLOW = 1.0
 MAX_NAMES = 12
 
 
-def write_summary(table: pd.DataFrame, folder: Path) -> None:
-    """Write `SUMMARY_FILES`: the table of a region, its map, and a STAC collection of products."""
-    with replacing(folder / TABLE) as partial:
-        write_csv(table, partial)
+def plan_summary(table: pd.DataFrame, folder: Path) -> dict[str, Content]:
+    """Make `SUMMARY_FILES`: the table of a region, its map, and a STAC collection of products."""
+    files: dict[str, Content] = {TABLE: encode_csv(table)}
     done = {key: folder / key / PRODUCTS for key in table.glacier[table.status == "done"]}
     if not done:
-        return
+        return files
     items = {
         key: json.loads((products / "item.json").read_text(encoding="utf-8"))
         for key, products in done.items()
     }
-    write_json(folder / "collection.json", _collection(items, folder))
+    files["collection.json"] = json.dumps(_collection(items, folder), indent=1)
     shapes = [gpd.read_file(products / OUTLINE).geometry.iloc[0] for products in done.values()]
     places = gpd.GeoDataFrame({"glacier": list(done)}, geometry=shapes, crs=4326)
     mapped = places.merge(table, on="glacier")
-    write_shapes(mapped, folder / "map.gpkg", driver="GPKG", layer="glaciers")
+    files["map.gpkg"] = encode_shapes(mapped, "GPKG", "glaciers")
     stated = mapped[(mapped.verdict == "") & mapped.mean_speed.notna()]
     if not stated.empty:
         figure = _plot(stated)
-        with replacing(folder / "map.png") as partial:
-            figure.savefig(partial, dpi=150, bbox_inches="tight")
         plt.close(figure)
+        files["map.png"] = partial(figure.savefig, dpi=150, bbox_inches="tight")
+    return files
 
 
 def _collection(items: dict[str, dict[str, Any]], folder: Path) -> dict[str, Any]:

@@ -26,10 +26,10 @@ from gdiv.study.opening import open_study
 from gdiv.study.region.atlas import write_atlas
 from gdiv.study.region.glacier import compute_glacier
 from gdiv.study.region.groups import group_glaciers
-from gdiv.study.region.overview import SUMMARY_FILES, write_summary
+from gdiv.study.region.overview import SUMMARY_FILES, plan_summary
 from gdiv.study.region.together import Complex, FetchedGroup
 from gdiv.study.runner.freshness import recipe_hash
-from gdiv.study.stored.outputs import holding, mark_unfinished, recording_outputs
+from gdiv.study.stored.outputs import holding, mark_unfinished, write_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.study import Study
 
@@ -77,9 +77,9 @@ def run_region(
         named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
         table = pd.DataFrame(named, columns=COLUMNS)
         replaced = Replaced(folder)
-        with recording_outputs(replaced, SUMMARY_FILES, recipe_hash(table.to_csv())):
-            write_summary(table, folder)
-            write_atlas(table, replaced)
+        write_atlas(table, replaced)
+        files = plan_summary(table, folder)
+        write_outputs(replaced, files, recipe_hash(table.to_csv()), SUMMARY_FILES)
     return table
 
 

@@ -1,32 +1,34 @@
 """The output folder of a pair, a stack or a region: its lock, its record and its products.
 
-A command holds the folder while it works. Before it writes, it sets earlier results aside and marks
-the record as unfinished. Each file gets its name only when it is complete, and the record is
-finished last. A folder with files of two commands therefore never passes `check_outputs`.
+A command holds the folder while it works. It finishes all new files beside the earlier ones, and
+then swaps them, so a command that fails leaves the folder as it was. A killed one cannot tidy up.
+The earlier files are therefore linked into ``replaced`` beforehand, and the record is marked as
+unfinished, so that a folder with files of two commands never passes ``gdiv check``.
 """
 
 import json
-import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 import pandas as pd
 import xarray as xr
 from dask.base import tokenize
 
 from gdiv.base.errors import StudyError, listed
-from gdiv.base.escaping import escape_file_name, write_csv
+from gdiv.base.escaping import encode_csv, escape_file_name
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import (
+    Content,
+    has_mark,
+    is_kept_elsewhere,
     locked,
-    remove,
     remove_parts,
-    replacing,
-    write_json,
+    write_result,
     write_results,
 )
 from gdiv.figures.report_contents import (
@@ -35,14 +37,13 @@ from gdiv.figures.report_contents import (
     REPORT as REPORT,
     Context as Context,
 )
-from gdiv.maps.export import PRODUCT_FILES, write_product, write_zarr
-from gdiv.maps.targets import TARGETS
-from gdiv.maps.ticoi import years_as_cube
+from gdiv.maps import TARGETS
+from gdiv.maps.export import create_zarr, is_own_store
+from gdiv.maps.product_files import PRODUCT_FILES, arrange_for_ticoi, plan_product
 from gdiv.maps.years import is_stack
 from gdiv.study.stored.replaced import Replaced
-from gdiv.study.stored.results import describe_damage, find_damage, measure_size
+from gdiv.study.stored.results import find_damage, measure_size
 from gdiv.study.stored.run_record import UNFINISHED, read_sealed, write_sealed
-from gdiv.study.stored.writing import MARK
 
 if TYPE_CHECKING:
     from gdiv.maps.tiled import StoredMap
@@ -53,12 +54,10 @@ CHECKSUMS = "checksums.json"
 OPTION = "-o"
 #: The year in the default name of an export.
 DATED = re.compile(r"-\d{4}")
+#: Default names of the files of ``gdiv series``.
+SERIES = ("series.csv", "series.png")
 #: Store with the years of a stack in the form that TICOI loads.
 YEARS = "years.zarr"
-#: Bytes of a netCDF file within which its attributes stand.
-HEAD = 65_536
-#: Function that writes a file to the path that it is given.
-Writer: TypeAlias = Callable[[Path], object]
 
 
 @contextmanager
@@ -78,155 +77,169 @@ def save_velocity(
     context: Context,
     replaced: Replaced,
     identifier: str = "",
-    further: Mapping[str, Writer | pd.DataFrame] | None = None,
+    further: Mapping[str, Content | pd.DataFrame] | None = None,
     stored: "StoredMap | None" = None,
 ) -> list[str]:
     """Write a product with its summary and its maps; `further` may have tables for CSV files."""
     from gdiv.figures.style import as_png  # loads Matplotlib
 
-    def drawing(plot: Callable[..., Any]) -> Writer:
+    def drawing(plot: Callable[..., Any]) -> Content:
         return lambda path: path.write_bytes(as_png(plot(image=context.image), velocity))
 
     marks = _marks(velocity)
     summary = summary | marks | {FORMAT_KEY: str(FORMAT)}
-    writers: dict[str, Writer] = {"summary.json": partial(write_json, content=summary)}
-    content: list[object] = [summary]
+    files: dict[str, Content] = {"summary.json": json.dumps(summary, indent=1, ensure_ascii=False)}
+    shown: list[object] = [summary]
     for name, each in (further or {}).items():
         if isinstance(each, pd.DataFrame):
-            content.append(each.to_csv())
-            each = partial(write_csv, each.assign(**marks))
-        writers[name] = each
-    writers["errors.png"] = drawing(velocity.gdiv.plot)
+            shown.append(each.to_csv())
+            each = encode_csv(each.assign(**marks))
+        files[name] = each
+    files["errors.png"] = drawing(velocity.gdiv.plot)
     if not is_stack(velocity):  # a stack shares its map with its report
-        writers[MAP] = drawing(velocity.gdiv.plot_map)
+        files[MAP] = drawing(velocity.gdiv.plot_map)
     if not identifier:
         dates = (velocity.attrs[name][:10] for name in ("date_start", "date_end"))
         identifier = escape_file_name(" ".join([velocity.attrs["matcher"], *dates]))
-    return save_product(velocity, identifier, replaced, writers, content, context, stored)
+    return save_product(velocity, identifier, replaced, files, shown, context, stored)
 
 
 def _marks(velocity: xr.Dataset) -> dict[str, Any]:
-    return {MARK: velocity.attrs[MARK]} if MARK in velocity.attrs else {}
+    return {key: text for key, text in velocity.attrs.items() if key == "synthetic"}
 
 
 def list_written(folder: Path, names: Sequence[str]) -> str:
     """Tell the user which files were written, and which to open first."""
     first = folder / (REPORT if REPORT in names else MAP)
-    return f"\nwrote to {folder}: {', '.join(names)}\nstart with: {first}"
+    return (
+        f"\nwrote to {folder}: {', '.join(names)}\n"
+        "the GeoTIFFs leave out the vectors in doubt; velocity.zarr has all, with their flags\n"
+        f"start with: {first}"
+    )
 
 
 def save_product(
     velocity: xr.Dataset,
     identifier: str,
     replaced: Replaced,
-    further: Mapping[str, Writer],
-    content: object = None,
+    further: Mapping[str, Content],
+    shown: object = None,
     context: Context | None = None,
     stored: "StoredMap | None" = None,
 ) -> list[str]:
     """Write a velocity and `further` files to ``replaced.folder``, and return their names.
 
-    The caller holds the lock. `identifier` is that of the STAC item. `content` is the data, as for
+    The caller holds the lock. `identifier` is that of the STAC item. `shown` is the data, as for
     JSON, that the further files show in addition to the velocity. A stack also gets its report,
     which states the `context`, its pictures and its years. If the velocity is `stored`, the data
     come from there, and `velocity` is a thinned copy for the pictures.
     """
-    folder = replaced.folder
-    folder.mkdir(exist_ok=True)
-    token = tokenize(velocity, json.dumps(content, sort_keys=True))
+    token = tokenize(velocity, json.dumps(shown, sort_keys=True))
     if stored:
         token = tokenize(token, measure_size(stored.path))
-    of_stack = [YEARS, *COMPANIONS] if is_stack(velocity) else []
-    with recording_outputs(
-        replaced, [*PRODUCT_FILES, *further, *of_stack], token, **_marks(velocity)
-    ):
-        whole, store = (stored.dataset, stored.path) if stored else (velocity, None)
-        paths = write_product(whole, folder, identifier, stored=store)
-        for name, write in further.items():
-            with replacing(folder / name) as unfinished:
-                write(unfinished)
-        if of_stack:
-            from gdiv.figures.report import companion_files  # loads Matplotlib
+        files = plan_product(stored.dataset, identifier, stored=stored.path) | dict(further)
+    else:
+        files = plan_product(velocity, identifier) | dict(further)
+    outdated = list(PRODUCT_FILES)
+    if is_stack(velocity):
+        from gdiv.figures.report import companion_files  # loads Matplotlib
 
-            if stored:
-                stored.write_changed(years_as_cube, folder / YEARS)
-            else:
-                write_zarr(years_as_cube(velocity), folder / YEARS)
-            write_results(folder, companion_files(velocity, context or Context()), lambda _: True)
-    return [*(path.name for path in paths), *further, *_present(folder, of_stack)]
+        if stored:
+            files[YEARS] = partial(stored.write_changed, arrange_for_ticoi)
+        else:
+            files[YEARS] = lambda path: create_zarr(arrange_for_ticoi(velocity), path)
+        files |= companion_files(velocity, context or Context())
+        outdated += COMPANIONS
+    write_outputs(replaced, files, token, outdated, **_marks(velocity))
+    return list(files)
 
 
-@contextmanager
-def recording_outputs(
-    replaced: Replaced, names: Sequence[str], content: str, **marks: str
-) -> Iterator[None]:
-    """Set aside the files `names` that a block may replace, and record the new ones.
+def write_outputs(
+    replaced: Replaced,
+    files: Mapping[str, Content],
+    token: str,
+    outdated: Iterable[str] = (),
+    **marks: str,
+) -> None:
+    """Write and record the files of a folder in place of all earlier ones, which are kept.
 
-    `content` is a hash of what they show. Undamaged files with the same content are not kept.
+    `token` is a hash of what they show; undamaged files with the same one need not be kept.
+    `outdated` names further files that an earlier result without a record may have.
     """
     folder = replaced.folder
     past = read_sealed(folder / CHECKSUMS)
     recorded = past.get("measures", {})
-    is_repeated = past.get("content") == content
-    damage = find_damage(folder, recorded) if is_repeated else recorded
-    intact = {name: measure for name, measure in recorded.items() if name not in damage}
-    earlier = [name for name in dict.fromkeys([*names, *recorded]) if name not in intact]
-    is_kept = False
+    names = list(dict.fromkeys([*files, *outdated, *recorded]))
+    is_repeated = past.get("content") == token
+    if "place" in past:  # where a killed command has kept the same files
+        replaced = replace(replaced, name=past["place"])
+
+    # 1. Keep the earlier files. Only gdiv's own are discarded, if they are repeated or on request.
+    discarded = _list_untouched(folder, recorded) if is_repeated or replaced.overwrite else []
+    kept = [name for name in names if name not in discarded]
+    if "measures" not in past:  # a damaged record, or the user's file of that name
+        kept.append(CHECKSUMS)
     try:
-        remove_parts(folder, [*names, *earlier, CHECKSUMS])
-        is_kept = replaced.set_aside(earlier)
-        if recorded and not is_repeated:
-            _retire_exports(replaced)
-        if is_kept and recorded and not is_repeated:  # so that the kept results can be checked
-            kept = {"content": past.get("content"), "measures": recorded}
-            write_sealed(replaced.place / CHECKSUMS, kept)
-        write_sealed(folder / CHECKSUMS, {"content": content, "measures": intact, UNFINISHED: True})
-        yield
-        measures = {name: measure_size(folder / name) for name in _present(folder, names)}
-        write_sealed(folder / CHECKSUMS, {"content": content, "measures": measures, **marks})
-        if is_kept and is_repeated:
-            _remove_copies(replaced.place, measures)
+        folder.mkdir(exist_ok=True)
+        remove_parts(folder, [*names, CHECKSUMS])
+        with replaced.linking(kept) as is_kept, _marking_unfinished(replaced):
+            # 2. Write all files, or none.
+            write_results(folder, files, is_kept_elsewhere, names)
+
+        # 3. Record the kept and the new files, so that both can be checked.
+        if is_kept and recorded and not discarded:
+            earlier = {"content": past.get("content"), "measures": recorded}
+            write_sealed(replaced.place / CHECKSUMS, earlier)
+        exports = _retire_exports(replaced) if recorded and not is_repeated else []
+        measures = {name: measure_size(folder / name) for name in files}
+        write_sealed(folder / CHECKSUMS, {"content": token, "measures": measures, **marks})
     except OSError as error:
         raise _not_written(folder, error) from None
-    finally:
-        if is_kept and replaced.place.exists():
-            print(f"earlier results are kept in {replaced.place}")
+    if exports:
+        print(f"made from the earlier result: {listed(exports)}; repeat the commands that did so")
+    if is_kept:
+        print(f"earlier results are kept in {replaced.place}")
 
 
-def _retire_exports(replaced: Replaced) -> None:
-    """Name the exports of the earlier result, and move those with a default name along with it.
+def _list_untouched(folder: Path, recorded: dict[str, list[Any]]) -> list[str]:
+    """List the recorded files that are undamaged, and the stores without a file of the user."""
+    damage = find_damage(folder, recorded)
+    intact = [folder / name for name in recorded if name not in damage]
+    return [path.name for path in intact if path.is_file() or is_own_store(path)]
+
+
+@contextmanager
+def _marking_unfinished(replaced: Replaced) -> Iterator[None]:
+    """Mark the record while a block writes; if that fails, the earlier record is true again."""
+    record = replaced.folder / CHECKSUMS
+    earlier = record.read_bytes() if record.is_file() else None
+    mark_unfinished(replaced.folder, place=replaced.name)
+    try:
+        yield
+    except BaseException:
+        if earlier is not None:
+            with suppress(OSError):  # the first error names the cause
+                write_result(record, earlier, is_kept_elsewhere)
+        raise
+
+
+def _retire_exports(replaced: Replaced) -> list[str]:
+    """List the exports of the earlier result, and move those with a default name along with it.
 
     A file of another name may be the user's own, which has inherited gdiv's mark.
     """
     names = [path.name for path in sorted(replaced.folder.iterdir()) if _is_export(path)]
-    own = [name for name in names if DATED.sub("", name) in TARGETS.values()]
-    if own and not replaced.overwrite:
-        replaced.set_aside(own)
-    if names:
-        print(f"exports of the earlier result: {listed(names)}; renew them with gdiv export")
+    if not replaced.overwrite:
+        defaults = (*TARGETS.values(), *SERIES)
+        replaced.set_aside(name for name in names if DATED.sub("", name) in defaults)
+    return names
 
 
 def _is_export(path: Path) -> bool:
-    """Recognise a folder for QGIS, or gdiv's mark in the head of a netCDF file."""
+    """Recognise a series, a folder for QGIS, or gdiv's mark in the head of a netCDF file."""
     if path.is_dir():
         return (path / "v.qml").exists()
-    if path.suffix != ".nc" or not path.is_file():
-        return False
-    with path.open("rb") as file:
-        return b"gdiv " in file.read(HEAD)
-
-
-def _present(folder: Path, names: Iterable[str]) -> list[str]:
-    return [name for name in names if (folder / name).exists()]
-
-
-def _remove_copies(place: Path, measures: dict[str, list[Any]]) -> None:
-    """Remove the kept files of an interrupted command that equal those of its repetition."""
-    for name in _present(place, measures):
-        if not describe_damage(place / name, measures[name]):
-            remove(place / name)
-    with suppress(OSError):  # unless other results are kept there
-        os.removedirs(place)
+    return path.name in SERIES or (path.suffix == ".nc" and has_mark(rb"gdiv ")(path))
 
 
 def _not_written(folder: Path, error: OSError) -> StudyError:
@@ -242,10 +255,10 @@ def _not_written(folder: Path, error: OSError) -> StudyError:
     )
 
 
-def mark_unfinished(folder: Path) -> None:
-    """Mark the record of a folder until `recording_outputs` has written all its files."""
+def mark_unfinished(folder: Path, **notes: str) -> None:
+    """Mark the record of a folder until `write_outputs` has written all its files."""
     record = read_sealed(folder / CHECKSUMS)
-    write_sealed(folder / CHECKSUMS, {"measures": {}, **record, UNFINISHED: True})
+    write_sealed(folder / CHECKSUMS, {"measures": {}, **record, **notes, UNFINISHED: True})
 
 
 def is_unfinished(folder: Path) -> bool:
@@ -254,7 +267,7 @@ def is_unfinished(folder: Path) -> bool:
 
 
 def check_outputs(folder: Path) -> dict[str, str]:
-    """Fault of each file that `recording_outputs` has recorded; empty if it has none."""
+    """Fault of each file that `write_outputs` has recorded; empty if it has none."""
     if not (folder / CHECKSUMS).exists():
         return {}
     measures = read_sealed(folder / CHECKSUMS).get("measures")

@@ -4,7 +4,7 @@ import os
 import shutil
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from pathlib import Path
 from typing import Any
@@ -37,6 +37,8 @@ class Replaced:
     overwrite: bool = False
     #: Path of the place below the folder of the run; by default a new one, named after the time.
     name: str = ""
+    #: The study has already kept what it must, so that `linking` keeps nothing.
+    is_done: bool = False
 
     def __post_init__(self) -> None:
         now = f"{datetime.now().astimezone():%Y-%m-%d_%H%M%S}"
@@ -86,6 +88,27 @@ class Replaced:
             elif made and is_new:
                 self._remove_if_empty()
 
+    @contextmanager
+    def linking(self, names: Iterable[str]) -> Iterator[bool]:
+        """Give files a second name in the place, unless a block fails; yield whether there are any.
+
+        This ignores `overwrite`, since the files may be the user's.
+        """
+        present = [name for name in names if (self.folder / name).exists() and not self.is_done]
+        is_new = not self.place.exists()
+        copies: dict[str, Any] = {}
+        try:
+            copies = replace(self, overwrite=False)._choose_targets(present)
+            for name, copy in copies.items():
+                _link_all(self.folder / name, copy)
+            yield bool(present)
+        except BaseException:
+            for copy in copies.values():
+                remove(copy)
+            if present and is_new:
+                self._remove_if_empty()
+            raise
+
     def _choose_targets(self, names: list[str]) -> dict[str, Location]:
         """Create the place, and find a free path for each result that it does not have yet."""
         if self.overwrite or not names:
@@ -130,7 +153,18 @@ def _copy(source: Location, target: Location) -> None:
             shutil.copy2(source, partial)
 
 
-def _link(source: str, target: str) -> None:
+def _link_all(source: Path, target: Path) -> None:
+    """Give a file, or each file of a folder, a second name, which takes no space."""
+    with replacing(target) as partial:
+        if source.is_symlink():
+            partial.symlink_to(source.resolve())
+        elif source.is_dir():
+            shutil.copytree(source, partial, symlinks=True, copy_function=_link)
+        else:
+            _link(source, partial)
+
+
+def _link(source: str | Path, target: str | Path) -> None:
     try:
         os.link(source, target)
     except OSError:  # not every disk has hard links

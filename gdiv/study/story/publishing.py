@@ -1,10 +1,13 @@
 """The product of the joint network."""
 
 import os
+from functools import partial
 from pathlib import Path
 
-from gdiv.maps.export import PRODUCT_FILES, write_geotiffs, write_product, write_zarr
-from gdiv.maps.periods import with_own_period
+from gdiv.base.safe_writing import is_kept_elsewhere, write_results
+from gdiv.maps.export import create_zarr, north_up
+from gdiv.maps.geotiffs import plan_geotiffs
+from gdiv.maps.product_files import PRODUCT_FILES, plan_product
 from gdiv.maps.years import annual_velocity
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.study.costs import LARGE
@@ -46,13 +49,13 @@ def publish_joint(study: Study, packed: bool = False) -> Path:
     folder = study.folder / "products"
     if JOURNAL not in os.environ:  # `gdiv run` does that once the notebook has succeeded
         _set_aside_other_years(study, folder, annual.year.values.tolist())
-    folder.mkdir(parents=True, exist_ok=True)
+    files = plan_product(product, f"{study._identifier}-{JOINT[1]}", packed)
+    files["annual.zarr"] = partial(create_zarr, annual, packed=packed)
+    for year in annual.year.values.tolist():
+        geotiffs = plan_geotiffs(north_up(annual.sel(year=year)))
+        files |= {f"annual/{year}/{name}": write for name, write in geotiffs.items()}
     with study._publishing(folder, *PRODUCT_FILES, *OF_YEARS) as written:
-        written += write_product(product, folder, f"{study._identifier}-{JOINT[1]}", packed)
-        written.append(write_zarr(annual, folder / "annual.zarr", packed))
-        for year in annual.year.values.tolist():
-            own = with_own_period(annual.sel(year=year))
-            written += write_geotiffs(own, folder / "annual" / str(year))
+        written += write_results(folder, files, is_kept_elsewhere)
     names = sorted({path.relative_to(folder).parts[0] for path in written})
     print(f"published in {folder.name}: {', '.join(names)}")
     return folder

@@ -19,7 +19,13 @@ from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.stack import layout
 from gdiv.study.region import running
-from gdiv.study.stored.outputs import check_outputs, holding, is_unfinished, save_product
+from gdiv.study.stored.outputs import (
+    check_outputs,
+    holding,
+    is_unfinished,
+    save_product,
+    write_outputs,
+)
 from gdiv.study.stored.replaced import Replaced
 
 #: The command, which stops when its Zarr store lacks only its name.
@@ -117,7 +123,8 @@ def test_a_killed_command_is_reported_and_its_repetition_cleans_up(
     killed, scenes, velocity, capsys
 ):
     folder, _ = killed
-    assert (folder / "vx.tif").exists() and not (folder / "velocity.zarr").exists()
+    for earlier in (folder, *folder.glob("replaced/*")):
+        assert load(earlier / "velocity.zarr").sizes["x"] == 50
     assert main(["check", str(folder)]) == 1 and "is unfinished" in capsys.readouterr().err
     own = folder / "photo.2020-2021.part.tif"
     own.touch()
@@ -140,14 +147,31 @@ def limited_files(size):
         resource.setrlimit(resource.RLIMIT_FSIZE, limits)
 
 
-def test_a_failed_write_leaves_no_cut_file_and_keeps_the_earlier_result(folder, velocity, capsys):
+def read_files(folder):
+    return {path: path.is_dir() or path.read_bytes() for path in folder.rglob("*")}
+
+
+@pytest.mark.parametrize("overwrite", [False, True])
+@pytest.mark.parametrize("size", [100, 20_000, 60_000])
+def test_a_failed_write_leaves_the_folder_as_it_was(folder, velocity, size, overwrite):
+    before = read_files(folder)
     other = velocity.assign_attrs(title="Another velocity")
-    with pytest.raises(StudyError, match="free some space"), limited_files(20_000):
-        save_product(other, "a", Replaced(folder), {})
-    assert {path.name for path in folder.iterdir()} == {"checksums.json", "replaced"}
-    (kept,) = (folder / "replaced").iterdir()
-    assert is_unfinished(folder) and f"kept in {kept}" in capsys.readouterr().out
-    assert len(faults := check_outputs(kept)) > 10 and not any(faults.values())
+    with pytest.raises(StudyError, match="free some space"), limited_files(size):
+        save_product(other, "a", Replaced(folder, overwrite), {})
+    assert read_files(folder) == before and not is_unfinished(folder)
+
+
+def test_overwriting_discards_only_what_gdiv_has_written(tmp_path):
+    replaced = Replaced(tmp_path / "out", overwrite=True)
+    write_outputs(replaced, {"map.png": "gdiv's", "profile.csv": "gdiv's"}, "first")
+    (tmp_path / "out" / "profile.csv").write_text("edited")
+    (tmp_path / "own.json").write_text("mine")
+    (tmp_path / "out" / "item.json").symlink_to("../own.json")
+    write_outputs(replaced, dict.fromkeys(["map.png", "profile.csv", "item.json"], "new"), "second")
+    kept = {path.name: path.read_text() for path in replaced.place.iterdir()}
+    assert kept == {"profile.csv": "edited", "item.json": "mine"}
+    assert (tmp_path / "own.json").read_text() == "mine"
+    assert set(check_outputs(tmp_path / "out").values()) == {""}
 
 
 def test_every_fault_of_a_stack_is_named_and_repaired(scenes, folder, velocity, capsys):
@@ -203,7 +227,7 @@ def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeyp
             rows |= task(key)
         return []
 
-    def interrupt(*arguments):
+    def interrupt(*arguments, **options):
         (glacier / "products" / "velocity.1-2.part.zarr").mkdir()
         (glacier / "data" / "scenes.1-2.part.csv").touch()
         raise KeyboardInterrupt
@@ -214,7 +238,7 @@ def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeyp
     with holding(region):
         assert main(command) == 1 and not (region / "plan.csv").exists()
     with monkeypatch.context() as patch:
-        patch.setattr("gdiv.maps.export.write_zarr", interrupt)
+        patch.setattr("gdiv.maps.product_files.create_zarr", interrupt)
         assert main(command) == 130
     for unfinished in (region, glacier):
         capsys.readouterr()
