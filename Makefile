@@ -20,7 +20,7 @@ real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys, an
 	$(RUN)/python archive/real.py $(OPTIONS)
 
 data: $(ENV)/study.ready  ## download all real data of the tests and benches (165 MB)
-	$(RUN)/python -m gdiv.checks.real_data
+	$(RUN)/python -m gdiv.checks.data_sets
 
 PYTEST = $(ONE_THREAD) $(RUN)/python -m pytest -n 2
 test: lint-style  ## run ruff, the quick tests, and the chain from STAC items to a scored map

@@ -23,10 +23,11 @@ import xarray as xr
 import gdiv
 from gdiv.base.errors import redacted
 from gdiv.catalog import Glacier, load_catalog
+from gdiv.checks.data_sets import SETS, make_set
+from gdiv.checks.originals import read_registry
 from gdiv.checks.other_map import fetch_mosaic
-from gdiv.checks.real_data.originals import read_registry
-from gdiv.checks.real_data.sets import SETS, make_set
-from gdiv.checks.stakes import COMPARED, compare_with_surveys, read_stakes
+from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys
+from gdiv.checks.stake_files import read_stakes
 from gdiv.maps.field import Field
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.inventory import FoundGlacier
@@ -112,7 +113,7 @@ class Visit:
             return self._meet_stakes(study.open("mosaic-joint-raft").load())
 
     def _meet_stakes(self, velocity: xr.Dataset) -> Answer:
-        table = compare_with_surveys(gdiv.annual_velocity(velocity), self.stakes)
+        table = compare_with_surveys(velocity, self.stakes)
         table = table[table.status == COMPARED]
         misfit, speed = table.difference.abs().mean(), table.measured.mean()
         is_right = 2 * len(table) >= len(self.stakes) and misfit <= MISFIT * speed

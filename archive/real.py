@@ -15,7 +15,7 @@ import gdiv
 from gdiv import command
 from gdiv.base.errors import FixableError
 from gdiv.base.safe_writing import replacing, write_json
-from gdiv.checks.real_data.real_sample import NOTE, STAKES
+from gdiv.checks.real_sample import NOTE, STAKES
 from gdiv.study.runner.run import notebooks
 
 __all__ = ["describe_scenes", "main"]

@@ -29,10 +29,10 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record
 from gdiv.base.installation import environment
 from gdiv.base.safe_writing import write_json
-from gdiv.checks.real_data import gps
-from gdiv.checks.real_data.originals import DataError
-from gdiv.checks.real_data.sets import RHONE_GPS, STACKS, fetch_together, find_set
-from gdiv.checks.real_data.swiss import CREDIT
+from gdiv.checks.data_sets import RHONE_GPS, STACKS, fetch_together, find_set
+from gdiv.checks.originals import DataError
+from gdiv.checks.swiss_references import GPS_CREDIT
+from gdiv.checks.swiss_scenes import CREDIT
 from gdiv.study.claims import read_claims
 from gdiv.study.published import CHAIN, JOINT_MAPS
 from gdiv.study.runner.plan import plan_run
@@ -80,7 +80,7 @@ def fill_archive(archive: Archive, swiss: Path | None, profile: str) -> list[Ite
         outline = swiss / key / "outline.geojson"
         stakes = pd.read_csv(swiss / "rhone-gps.csv").assign(crs=glacier.epsg)
         stakes.to_csv(WORKSPACE / "stakes.csv", index=False)
-        (WORKSPACE / "NOTE.md").write_text(f"{CREDIT}\n{gps.CREDIT}", "utf-8")
+        (WORKSPACE / "NOTE.md").write_text(f"{CREDIT}\n{GPS_CREDIT}", "utf-8")
     else:
         chosen = catalog.pick("profiles", profile)
         items = write_twin_scenes(glacier, chosen, archive.www, archive.files_url)

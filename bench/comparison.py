@@ -19,7 +19,7 @@ from method_versions import ROOT
 from site_scores import CROPS, read_cells, read_sites, score_cells, score_sites
 
 from gdiv.base.safe_writing import write_json
-from gdiv.checks.real_data.sets import RHONE_GPS, RHONE_TEST_GPS, SILVRETTA_GPS
+from gdiv.checks.data_sets import RHONE_GPS, RHONE_TEST_GPS, SILVRETTA_GPS
 from gdiv.twin.tongues import Tongue
 
 __all__ = ["main", "map_glacier"]

@@ -9,7 +9,7 @@ from kept_results import kept_map
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import Glacier
-from gdiv.checks.real_data.sets import fetch_stack
+from gdiv.checks.data_sets import fetch_stack
 from gdiv.scenes.clearest import judge_appearance, sample_glacier
 from gdiv.stack.pairing import choose_pairs
 

@@ -8,7 +8,7 @@ import pyproj
 import xarray as xr
 from scipy import ndimage, stats
 
-from gdiv.checks.real_data.sets import MILLAN, fetch_set
+from gdiv.checks.data_sets import MILLAN, fetch_set
 
 __all__ = ["CROPS", "FAST", "read_cells", "read_sites", "score_cells", "score_sites"]
 

@@ -31,7 +31,7 @@ from gdiv.base.files import read_record
 from gdiv.base.installation import versions
 from gdiv.base.safe_writing import write_json
 from gdiv.catalog import Chain
-from gdiv.checks.stakes import score_stakes
+from gdiv.checks.stake_scores import score_stakes
 from gdiv.maps.years import annual_velocity, is_stack
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network

@@ -14,8 +14,7 @@ from site_scores import read_cells, read_sites
 from stack_time import measure_time
 
 import gdiv
-from gdiv.checks.real_data.millan import COVERED
-from gdiv.checks.real_data.sets import (
+from gdiv.checks.data_sets import (
     RHONE_GPS,
     RHONE_TEST_GPS,
     SETS,
@@ -23,7 +22,8 @@ from gdiv.checks.real_data.sets import (
     fetch_set,
     identify_set,
 )
-from gdiv.checks.stakes import score_stakes
+from gdiv.checks.stake_scores import score_stakes
+from gdiv.checks.swiss_references import MILLAN_GRIDS
 from gdiv.twin.tongues import draw_tongue
 
 __all__ = ["VARIANTS", "main"]
@@ -83,13 +83,15 @@ def score_all_sites() -> dict[str, Any]:
 
 
 def _compare_years(velocity: xr.Dataset, surveys: str) -> pd.DataFrame:
-    return gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), fetch_set(surveys))
+    return gdiv.compare_with_stakes(velocity, fetch_set(surveys))
 
 
 def _score_surveys(table: pd.DataFrame) -> dict[str, Any]:
     errors = [table.vx - table.measured_vx, table.vy - table.measured_vy]
     sites = table.groupby("name")[["measured", "estimated", "error", "vector_difference"]]
-    scores = score_stakes(table) | _within(errors, [table.vx_error, table.vy_error])
+    scores = score_stakes(table, keep_flagged=True) | _within(
+        errors, [table.vx_error, table.vy_error]
+    )
     return scores | {"by_site": sites.mean().round(1).to_dict("index")}
 
 
@@ -152,7 +154,7 @@ def score_other_ice() -> dict[str, Any]:
         "speed": float(np.hypot(vx, vy).mean()),
     }
     millan = {}
-    for name in COVERED:
+    for name in MILLAN_GRIDS:
         cells, whole = read_cells(name), stack_of(open_glacier(name))
         found = _at(whole, cells.x.to_numpy(), cells.y.to_numpy())
         speed, flagged = np.hypot(cells.vx, cells.vy).to_numpy(), found["flags"].values != 0

@@ -10,7 +10,7 @@ from pictures import PUBLISHED, reduce_colours, screenshot
 from PIL import Image, ImageDraw
 
 import gdiv
-from gdiv.checks.real_data.sets import fetch_stack
+from gdiv.checks.data_sets import fetch_stack
 from gdiv.figures.animation import clearest_summers, follow_ice
 from gdiv.maps.field import Field
 

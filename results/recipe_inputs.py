@@ -12,7 +12,7 @@ from method_versions import identify_methods
 from recipes import PUBLISHED, RECIPES, Recipe
 
 from gdiv.catalog import built_in_catalog
-from gdiv.checks.real_data.sets import identify_set
+from gdiv.checks.data_sets import identify_set
 
 __all__ = ["identify_inputs", "identify_outputs", "list_scripts"]
 

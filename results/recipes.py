@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from gdiv.checks.real_data import sets
+from gdiv.checks import data_sets
 
 __all__ = ["PUBLISHED", "RECIPES", "Recipe"]
 
@@ -24,8 +24,8 @@ class Recipe(NamedTuple):
 
 
 PUBLISHED = "results/published"
-RHONE = f"swiss/rhone {sets.RHONE_GPS}"
-SWISS = " ".join(sets.SETS)
+RHONE = f"swiss/rhone {data_sets.RHONE_GPS}"
+SWISS = " ".join(data_sets.SETS)
 
 RECIPES = {
     "comparison": Recipe(
@@ -57,7 +57,7 @@ RECIPES = {
         ["python results/real_runs.py"],
         "rhone-scores.json joint-rhone.png",
         "study",
-        f"{RHONE} {sets.RHONE_TEST_GPS} swiss/zmutt",
+        f"{RHONE} {data_sets.RHONE_TEST_GPS} swiss/zmutt",
         catalog="profiles.demo glaciers sources.earth-search-l1c",
         code=f"""gdiv/figures notebooks/*.ipynb notebooks/tutorials/glaciology.ipynb
         gdiv/study/published.py

@@ -10,7 +10,7 @@ from method_rows import open_glacier, stack_of
 from pictures import PUBLISHED, save_picture
 from stack_tables import GLACIERS
 
-from gdiv.checks.real_data.sets import fetch_stack
+from gdiv.checks.data_sets import fetch_stack
 from gdiv.figures.panels import draw_image, draw_outline_patch, draw_scale_bar
 from gdiv.figures.style import INK, NO_VALUE, SPEED, styled
 

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from gdiv.checks.real_data.sets import SETS, find_own, find_set
+from gdiv.checks.data_sets import SETS, find_own, find_set
 
 #: Data whose absence fails a test instead of skipping it: "public" ones, or "all".
 REQUIRED = "GDIV_REQUIRE_DATA"

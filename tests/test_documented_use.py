@@ -121,7 +121,7 @@ def test_each_year_is_named_after_its_later_summer(velocity):
 
 
 def test_stakes_are_compared_as_vectors_with_their_own_year(folder, velocity):
-    in_python = gdiv.compare_with_stakes(gdiv.annual_velocity(velocity), folder / "stakes.csv")
+    in_python = gdiv.compare_with_stakes(velocity, folder / "stakes.csv")
     for table in (in_python, pd.read_csv(folder / "velocity" / "stakes_compared.csv")):
         assert table.status.tolist() == ["compared", "compared", "other period"]
         assert table.difference[:2].tolist() == pytest.approx([0, 0], abs=2)

@@ -136,7 +136,7 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
     shown = ("stack-maps", "moving-ice", "joint-rhone")
     assert pictures == {f"gdiv/published/{name}.png" for name in shown}
-    addresses = "gdiv/checks/real_data/originals.csv"
+    addresses = "gdiv/checks/originals.csv"
     scores = "gdiv/published/rhone-scores.json"
     assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", scores, addresses} <= set(names)
     for path in (ROOT / "notebooks").glob("*.ipynb"):

@@ -15,7 +15,7 @@ import yaml
 from gdiv.base.errors import StudyError
 from gdiv.catalog import CatalogError
 from gdiv.catalog.loading import CATALOG_FILE, _validate
-from gdiv.checks.stakes import read_stakes
+from gdiv.checks.stake_files import read_stakes
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import list_scenes
 from gdiv.scenes.outlines import read_outline

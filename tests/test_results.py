@@ -13,7 +13,7 @@ from recipes import RECIPES, Recipe
 from refresh import describe_state, find_changes, make
 
 from gdiv.catalog import built_in_catalog
-from gdiv.checks.real_data import sets
+from gdiv.checks import data_sets
 from gdiv.scenes import choose
 
 PUBLISHED = ROOT / "results" / "published"
@@ -66,7 +66,7 @@ def test_a_result_goes_stale_with_the_constants_data_and_profile_that_it_reads(r
     edited = catalog.model_copy(update={"profiles": short})
     monkeypatch.setattr(recipe_inputs, "built_in_catalog", lambda: edited)
     monkeypatch.setattr(choose, "MAX_SCENES", 5)
-    monkeypatch.setattr(sets, "VERSION", "next")
+    monkeypatch.setattr(data_sets, "VERSION", "next")
     changes = f"{choose.__name__}.MAX_SCENES, swiss/rhone, profiles.demo"
     assert describe_state(root, "a", RECIPE) == f"stale: {changes}"
 

@@ -57,7 +57,7 @@ jobs:
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.cache/gdiv/originals # their host limits anonymous downloads
-          key: originals-${{ hashFiles('gdiv/checks/real_data/originals.csv') }}
+          key: originals-${{ hashFiles('gdiv/checks/originals.csv') }}
       - run: PATH="$PATH:$CONDA/bin" bash ".ci/$CHECKS"
         env:
           CHECKS: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 'run' || 'all' }}

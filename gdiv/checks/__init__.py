@@ -1,1 +1,1 @@
-"""Compare velocities with the truth, with stakes and with other maps."""
+"""Compare velocities with stakes, with other maps and with a twin's truth; fetch real data."""

@@ -13,14 +13,12 @@ import shapely
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
-from gdiv.checks.stakes import MIN_OVERLAP, MIN_SITES, to_pixels
-from gdiv.checks.surveys import has_vectors, surveyed_ends
-from gdiv.maps.years import REPEATS_LABEL
-
-YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
+from gdiv.checks.stake_comparison import MIN_OVERLAP, field_around
+from gdiv.checks.stake_scores import MIN_SITES
+from gdiv.checks.surveys import YEAR, has_vectors, surveyed_ends
+from gdiv.maps.years import REPEATS_LABEL, without_years
 
 
 class Selection(NamedTuple):
@@ -92,7 +90,7 @@ def _select_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> gpd.GeoDataFr
     return stakes[shared >= MIN_OVERLAP * shorter]
 
 
-def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> pd.DataFrame:
+def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: str) -> pd.DataFrame:
     """Read the nearest vector at each site within a map; a gap counts as no motion.
 
     The ``residual`` is the length of the difference of the vectors, or without a surveyed direction
@@ -100,21 +98,19 @@ def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame) -> pd.DataFram
     """
     # A vector is stored at the start of the path whose mean it is.
     travel = velocity.attrs.get("travel_years", velocity.attrs.get("longest_years", 1))
-    sites = sites[to_pixels(velocity, sites.x.to_numpy(), sites.y.to_numpy())[1]]
-    starts = {
-        axis: xr.DataArray((sites[axis] - sites[f"v{axis}"].fillna(0) * travel / 2).to_numpy())
-        for axis in ("x", "y")
-    }
-    names = [name for name in ("vx", "vy", "v_error", REPEATS_LABEL) if name in velocity]
-    sampled = velocity[names].sel(starts, method="nearest").compute()
-    vx, vy = np.nan_to_num([sampled.vx.values, sampled.vy.values])
+    middles = sites[["x", "y"]].to_numpy(float)
+    starts = middles - sites[["vx", "vy"]].fillna(0).to_numpy(float) * travel / 2
+    field = field_around(without_years(velocity), np.concatenate([middles, starts]), crs)
+    is_inside = field.nearest(np.ones_like(field.ice), middles)
+    sites, starts = sites[is_inside], starts[is_inside]
+    vx, vy = np.nan_to_num(field.nearest(field.vectors, starts, np.nan))
 
     table = pd.DataFrame({"measured": sites.speed, "estimated": np.hypot(vx, vy)})
-    table["error"] = sampled.v_error.values if "v_error" in sampled else np.nan
+    table["error"] = field.nearest(field.read("v_error"), starts, np.nan)
     of_speeds = abs(table.estimated - table.measured)
     table["residual"] = np.hypot(vx - sites.vx, vy - sites.vy).fillna(of_speeds)
-    if REPEATS_LABEL in sampled:
-        table[REPEATS_LABEL] = sampled[REPEATS_LABEL].values
+    if REPEATS_LABEL in velocity:
+        table[REPEATS_LABEL] = field.nearest(field.read(REPEATS_LABEL) == 1, starts)
     return table.astype(float)
 
 

@@ -4,10 +4,7 @@ A table has one of three forms (docs/inputs.md): surveys with a vector, position
 speeds with a year. The first two become the standard surveys of `gdiv.checks.surveys`.
 """
 
-import re
 import warnings
-from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,9 +13,10 @@ import numpy as np
 import pandas as pd
 import pyproj
 
-from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError, listed
+from gdiv.catalog import Glacier
 from gdiv.checks.glamos import is_glamos, open_glamos
+from gdiv.checks.stake_columns import HEADINGS, read_cells, read_column, read_crs, source_of
 from gdiv.checks.surveys import (
     MAX_SPEED,
     MOTIONS,
@@ -26,65 +24,51 @@ from gdiv.checks.surveys import (
     find_motion,
     has_vectors,
     standardise_surveys,
-    survey_year,
 )
-from gdiv.scenes.companions import TABLE_SUFFIXES
-from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
+from gdiv.scenes.companions import TABLE_SUFFIXES, find_companion
 from gdiv.scenes.grid import Box, box_polygon
 from gdiv.scenes.outlines import read_shapes
 from gdiv.scenes.sheets import read_sheet
-from gdiv.scenes.tables import Table, as_text
+from gdiv.scenes.tables import Table
 
-STAKE = "(stakes?|poles?|point|site|station|marker|pegel|stangen?|punkt|balise|palina|messpunkt)"
-DATE = "(date|datum|time|t|day)"
-SYSTEM = r"(lv95|lv03|ch1903|utm\d*[ns]?|wgs84|dd|deg)?"
-#: Headings of coordinates, and the words that mark the first and the second survey.
-AXES = {
-    "lon": "(long?|lng|longitud[eo]|longitudine|laenge|lange)",
-    "lat": "(lat|latitud[eo]|latitudine|breite)",
-    "x": "(x|e|east(ing)?|ost(wert)?|est|rechtswert|xcoord|xcoordinate|xpos|(point|coord|utm)[xe])",
-    "y": "(y|n|north(ing)?|nord(wert)?|hochwert|ycoord|ycoordinate|ypos|(point|coord|utm)[yn])",
-}
-FIRST = "(start|begin|first|from|initial|von|debut|1)"
-SECOND = "(ende?|second|to|final|bis|fin|2)"  # codespell:ignore
-#: Usual headings of each column, as `gdiv.scenes.sheets.Headings`.
-HEADINGS = {
-    "name": f"name {STAKE}name {STAKE} {STAKE}(id|no|nr|number|nummer) nom(e|bre)? id label",
-    "year": "year jahr annee ann?o yr (survey|end)year year(end|2)",
-    "speed": "speed (surface|ice|flow|horizontal|annual)*(speed|velocity) (fliess)?geschwindigkeit "
-    "vitesse velocita velocidad vel v",
-    "date": "date datum fecha data (survey|measurement)date date(time|ofsurvey) timestamp",
-    "start": f"start {FIRST}{DATE}|{DATE}{FIRST} from|von|begin|debut",
-    "end": f"end {SECOND}{DATE}|{DATE}{SECOND} to|bis|ende|fin",  # codespell:ignore
-    **{name: f"{name} {axis}{SYSTEM} {FIRST}{axis}|{axis}{FIRST}" for name, axis in AXES.items()},
-    **{f"end_{name}": f"end{name} {SECOND}{axis}|{axis}{SECOND}" for name, axis in AXES.items()},
-    "v_east": "veast",
-    "v_north": "vnorth",
-    # In a table of `compare_with_stakes`, vx and vy are those of the map.
-    "vx": "measuredvx vx vel(ocity)?x",
-    "vy": "measuredvy vy vel(ocity)?y",
-    "dx": "dx de|deast|delta[xe]",
-    "dy": "dy dn|dnorth|delta[yn]",
-    "crs": "crs epsg srid",
-}
+#: Usual name of the file of stakes.
+STAKES = "stakes.geojson"
 #: Columns that identify a row, unlike those that are measured.
 LABELS = ("name", "year", "start", "end", "date")
 #: Columns that change places if x points north, as it does for many surveyors.
 PAIRS = (("x", "y"), ("end_x", "end_y"), ("vx", "vy"), ("dx", "dy"))
 #: Systems that are recognised by their numbers: degrees, and the Swiss LV95 and LV03.
 RECOGNISED = (4326, 2056, 21781)
-#: Names of systems, without spaces and in lower case.
-CRS_NAMES = {"wgs84": "4326", "lv95": "2056", "ch1903+": "2056", "lv03": "21781", "ch1903": "21781"}
-#: A CRS given by its code, as WKT or for PROJ. pyproj would guess the meaning of a mere name.
-CRS_FORM = re.compile(r"(\w+:)?\d+|.*[\[=].*", re.DOTALL)
-#: Units of length in metres, and of time in years.
-LENGTHS = {"mm": 0.001, "cm": 0.01, "m": 1.0, "km": 1000.0}
-TIMES = {"a|y|yr|years?|an|jahr": 1.0, "d|days?|tag|jour": 1 / DAYS_PER_YEAR}
-#: Degrees, optionally with minutes and seconds, and a sign or a hemisphere.
-PART = r"(\d+(?:\.\d*)?(?:e[+-]?\d+)?)"
-ANGLE = re.compile(
-    rf"([nsew+-]?) ?{PART}(?:[°o: ]+{PART}(?:[′'’: ]+{PART})?)?[°o′'’”\" ]*([nsew]?)"
-)
+
+
+def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
+    """Read the stakes of a source, or those of the catalog if the source has none.
+
+    Parameters
+    ----------
+    folder : Path
+        Folder of the source, whose table or vector file named ``stakes`` is read if present; or
+        the file itself.
+    glacier : gdiv.catalog.Glacier
+        Entry of the catalog.
+
+    Returns
+    -------
+    geopandas.GeoDataFrame
+        One row per stake and year: ``name``, ``year`` of the second survey, ``speed`` (m/yr) and
+        the position of the first survey. Stakes with dates and a direction also have ``start``,
+        ``end``, ``v_east`` and ``v_north`` (m/yr).
+    """
+    path = Path(folder) if Path(folder).is_file() else find_companion(Path(folder), STAKES)
+    if path:
+        return read_stake_table(path, glacier.bbox, glacier.crs)
+    rows = [
+        (stake.name, year, value, stake.lon, stake.lat)
+        for stake in glacier.stakes
+        for year, value in stake.speed.items()
+    ]
+    table = pd.DataFrame(rows, columns=["name", "year", "speed", "lon", "lat"])
+    return gpd.GeoDataFrame(table, geometry=gpd.points_from_xy(table.lon, table.lat), crs=4326)
 
 
 def read_stake_table(
@@ -103,7 +87,7 @@ def read_stake_table(
         points = _locate(table, box, map_crs) if points is None else points
 
         # 2. Read and check the rows.
-        stakes = _complete_rows(table, _read_cells(table, columns, points), columns)
+        stakes = _complete_rows(table, read_cells(table, columns, points), columns)
         values = pd.DataFrame(stakes).filter({*columns, "start", "end"})
         is_repeated = values.assign(point=stakes.geometry.to_wkb()).duplicated()
         _warn(stakes[is_repeated], name, "repeated and counted once")
@@ -115,7 +99,7 @@ def read_stake_table(
             stakes = _as_speeds(table, stakes)
         else:
             stakes = _join_positions(stakes, name) if "date" in columns else stakes
-            stakes = standardise_surveys(stakes, map_crs, _read_crs(table))
+            stakes = standardise_surveys(stakes, map_crs, read_crs(table))
     except (InputError, StakeError) as error:
         raise StakeError(str(error) if name in str(error) else f"{name}: {error}") from None
     period = stakes.filter(["name", "year"] if "speed" in columns else ["name", "start", "end"])
@@ -181,7 +165,7 @@ def _needed_columns(table: Table, needs_year: bool) -> list[str]:
 def _locate(table: Table, box: Box, map_crs: Any) -> gpd.GeoSeries:
     """Points of a table, in degrees, in its column crs, or in a system that puts them in a box."""
     if {"lon", "lat"} <= set(table.cells):
-        return gpd.GeoSeries.from_xy(*(_read_column(table, n) for n in ("lon", "lat")), crs=4326)
+        return gpd.GeoSeries.from_xy(*(read_column(table, n) for n in ("lon", "lat")), crs=4326)
     no_position = StakeError(
         f"{table.name} needs the position of each stake in the columns x, y and crs (such as "
         f"{pyproj.CRS(map_crs).to_string()[:20]}), or in degrees in the columns lon and lat; "
@@ -193,7 +177,7 @@ def _locate(table: Table, box: Box, map_crs: Any) -> gpd.GeoSeries:
     # 1. List the readings: each possible system, and for x and y also with x to the north.
     x, y = table.numbers("x"), table.numbers("y")
     heading = table.heading("x").lower()
-    stated = _read_crs(table)
+    stated = read_crs(table)
     systems = [stated] if stated else [map_crs] if "utm" in heading else RECOGNISED
     straight = [gpd.GeoSeries.from_xy(x, y, crs=crs) for crs in systems]
     swapped = [gpd.GeoSeries.from_xy(y, x, crs=crs) for crs in systems if crs != 4326]
@@ -217,68 +201,6 @@ def _locate(table: Table, box: Box, map_crs: Any) -> gpd.GeoSeries:
     return readings[best]
 
 
-def _read_crs(table: Table) -> pyproj.CRS | None:
-    """The one CRS that a table names in its column ``crs``, if any."""
-    cells = table.parse("crs", str).dropna() if "crs" in table.cells else []
-    names = sorted({re.sub(r"[.,]0$", "", cell) for cell in cells})
-    if len(names) > 1:
-        raise StakeError(f"the stakes have several CRS, {', '.join(names)}; convert them to one")
-    if not names:
-        return None
-    code = re.sub(r"(?i)^epsg\W*", "", names[0])
-    code = CRS_NAMES.get(code.lower().replace(" ", "").rpartition("/")[2], code)
-    if CRS_FORM.fullmatch(code):
-        with suppress(pyproj.exceptions.CRSError):
-            crs = pyproj.CRS.from_user_input(code)
-            if crs.is_projected or crs.is_geographic:
-                return crs
-    raise StakeError(
-        f"the crs '{names[0]}' of the stakes is unknown; write a code such as EPSG:2056"
-    )
-
-
-def _read_cells(table: Table, columns: list[str], points: gpd.GeoSeries) -> gpd.GeoDataFrame:
-    """Values of the needed `columns`, and of the others as far as they are clear."""
-    values = {}
-    for name in dict.fromkeys([*table.cells, *columns]):
-        if name == "year" and name in columns:
-            values[name] = _read_years(table, points)
-        elif name != "geometry":
-            values[name] = _read_column(table, name) if name in columns else table.infer(name)
-    return gpd.GeoDataFrame(values, geometry=points)
-
-
-def _read_column(table: Table, column: str) -> pd.Series:
-    """Values of a known column; speeds in m/yr and displacements in metres."""
-    if column == "name":
-        return table.column("name").map(as_text).astype(object).where(table.cells.name != "")
-    if column in ("start", "end", "date"):
-        return table.dates(column)
-    if column.endswith(("lon", "lat")):
-        return table.parse(column, _read_degrees).astype(float)
-    if column in ("dx", "dy"):
-        return table.numbers(column, _length_factor)
-    return table.numbers(column, None if column in ("end_x", "end_y") else _speed_factor)
-
-
-def _source_of(table: Table, column: str) -> str:
-    """Column from which a value is read; a year may be that of a date."""
-    return next(name for name in (column, "end", "date") if name in table.cells)
-
-
-def _read_years(table: Table, points: gpd.GeoSeries) -> pd.Series:
-    """Years of speeds. A date whose order is in doubt may still have a certain `survey_year`."""
-    column = _source_of(table, "year")
-    order = day_comes_first(table.cells.to_numpy().ravel())
-    readings = []
-    for day_first in (True, False) if order is None else (order,):
-        days = table.parse(column, partial(_day_in_year, day_first=day_first))
-        readings.append(survey_year(days.astype("datetime64[ns]"), points))
-    for row in points.index[abs(readings[0] - readings[-1]) > 0]:
-        raise table.fault(row, column, "may be in either of two summers; write it as YYYY-MM-DD")
-    return readings[0]
-
-
 def _complete_rows(table: Table, stakes: gpd.GeoDataFrame, columns: list[str]) -> gpd.GeoDataFrame:
     """Rows with a position and their `LABELS`; only a stake that was not measured may lack them."""
     labels = [name for name in columns if name in LABELS]
@@ -289,7 +211,7 @@ def _complete_rows(table: Table, stakes: gpd.GeoDataFrame, columns: list[str]) -
     for row in stakes.index[is_measured & ~is_complete]:
         for name in labels:
             if pd.isna(stakes[name][row]):
-                raise table.fault(row, _source_of(table, name), "is missing; fill it in")
+                raise table.fault(row, source_of(table, name), "is missing; fill it in")
         raise _position_fault(table, row, "is not a position; fill in both coordinates")
     _warn(stakes[~is_complete], table.name, "incomplete and left out")
     return stakes[is_complete]
@@ -358,46 +280,3 @@ def _warn(stakes: pd.DataFrame, name: str, fate: str) -> None:
     if len(stakes):
         rows = listed(f"{stake} (row {row})" for row, stake in stakes.name.fillna("").items())
         warnings.warn(f"{name}: {fate}: {rows}", stacklevel=2)
-
-
-def _day_in_year(cell: object, day_first: bool) -> pd.Timestamp:
-    """A date, or the middle of a year; of two years such as 2020/21, the second counts."""
-    text = re.sub(r"[.,]0$", "", str(cell))
-    if match := re.fullmatch(r"((?:1[89]|20)\d\d)(?: ?[-–/] ?(\d\d|\d{4}))?", text):
-        year = int(match[1])
-        if not match[2]:
-            return pd.Timestamp(year, 7, 1)
-        if int(match[2]) in (year + 1, (year + 1) % 100) and int(match[2]) > 12:  # not a month
-            return pd.Timestamp(year + 1, 7, 1)
-    try:
-        return parse_date(text, day_first)
-    except DateError:
-        raise ValueError("is not a year; write that of the second survey, such as 2021") from None
-
-
-def _read_degrees(cell: object) -> float:
-    """Degrees east or north, up to 180, from a cell such as -6.94, 6,94° W or 45°54'12" N."""
-    if match := ANGLE.fullmatch(plain_text(str(cell)).replace(",", ".")):
-        degrees, minutes, seconds = (float(part or 0) for part in match.groups()[1:4])
-        angle = degrees + minutes / 60 + seconds / 3600
-        if angle <= 360 and max(minutes, seconds) < 60:
-            is_negative = bool(set("-sw") & {match[1], match[5]})
-            return -angle if is_negative else angle - 360 * (angle > 180)
-    raise ValueError("is not in degrees; write it as 6.94, or name columns in metres x and y")
-
-
-def _speed_factor(unit: str) -> float:
-    """Factor to m/yr of a unit such as "m/a", "m yr-1" or "cm per day"; 1 if empty."""
-    text = plain_text(unit or "m/yr")
-    for time, years in TIMES.items():
-        pattern = rf"([ckm]?m)(?:et[er]{{2}}s?)?[\W_]*(?:per|pro|par)?[\W_]*(?:{time})(?:\^?-1)?"
-        if match := re.fullmatch(pattern, text):
-            return LENGTHS[match[1]] / years
-    raise ValueError(f"has the unknown unit '{unit}'; write a number in m/yr")
-
-
-def _length_factor(unit: str) -> float:
-    """Factor to metres of a unit such as "cm"; 1 if empty."""
-    if unit and unit not in LENGTHS:
-        raise ValueError(f"has the unknown unit '{unit}'; write a number in metres")
-    return LENGTHS[unit or "m"]

@@ -46,7 +46,7 @@ def render_sample(arguments: argparse.Namespace) -> None:
 
 
 def _download_sample(glacier: str, parent: Path) -> None:
-    from gdiv.checks.real_data.real_sample import NOTE, STAKES, write_real_sample
+    from gdiv.checks.real_sample import NOTE, STAKES, write_real_sample
 
     folder = write_real_sample(glacier.lower(), parent)
     scenes = len(list(folder.glob("*.tif")))

@@ -12,6 +12,7 @@ import xarray as xr
 from gdiv.base.errors import StudyError, counted
 from gdiv.catalog.loading import services_of
 from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
+from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.step_reports import show_progress
@@ -165,7 +166,7 @@ def _solve(
             texts.append(summary["comparison"])
         if stakes:
             path, surveys = stakes
-            table = stake_report.compare_years(solved.velocity, surveys)
+            table = compare_with_surveys(solved.velocity, surveys)
             tables = tables | {stake_report.TABLE: table}
             context = replace(context, stakes=table)
             summary["stakes"] = stake_report.summarise_stakes(table, path)

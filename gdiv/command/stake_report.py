@@ -1,4 +1,4 @@
-"""Compare the years of a stack with the user's stakes, for the terminal and the summary."""
+"""Find the user's stakes, and summarise their comparison for the terminal and the summary."""
 
 import warnings
 from pathlib import Path
@@ -10,11 +10,11 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import counted
-from gdiv.checks.stake_files import read_stake_table
-from gdiv.checks.stakes import COMPARED, STAKES, compare_with_surveys, score_stakes
-from gdiv.checks.surveys import StakeError, has_vectors
+from gdiv.checks.stake_comparison import COMPARED
+from gdiv.checks.stake_files import STAKES, read_stake_table
+from gdiv.checks.stake_scores import score_stakes
+from gdiv.checks.surveys import StakeError
 from gdiv.maps.headline import format_value
-from gdiv.maps.years import annual_velocity
 from gdiv.scenes.companions import find_companion
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
@@ -47,28 +47,8 @@ def find_stakes(
         return None
 
 
-def compare_years(velocity: xr.Dataset, stakes: gpd.GeoDataFrame) -> pd.DataFrame:
-    """Compare each survey with the years of a stack; every survey gets a row with a ``status``."""
-    annual = annual_velocity(velocity)
-    table = compare_with_surveys(annual, stakes)
-    if has_vectors(stakes):
-        return table
-    # Stakes with only a speed have a row only in the years of the stack, and on its map.
-    keys = ["name", "year", "measured"]
-    surveys = pd.DataFrame(stakes.rename(columns={"speed": "measured"})[keys]).drop_duplicates()
-    table = surveys.merge(table, "left", keys, indicator="found")
-    faults = {
-        "not measured": table.measured.isna(),
-        "other period": ~table.year.isin(annual.year.values),
-        "outside the map": table.pop("found") == "left_only",
-        "no vector": table.estimated.isna(),
-    }
-    status = np.select(list(faults.values()), list(faults), table.get("status", COMPARED))
-    return table.assign(status=status)
-
-
 def summarise_stakes(table: pd.DataFrame, path: Path) -> dict[str, Any]:
-    """Summarise a table of `compare_years`; the scores are those of the status "compared"."""
+    """Summarise a table of `compare_with_surveys`; the scores are of the status "compared"."""
     compared = table[table.status == COMPARED]
     return {
         "file": path.name,

@@ -6,7 +6,8 @@ import xarray as xr
 
 from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
-from gdiv.checks.stakes import COMPARED, score_stakes
+from gdiv.checks.stake_comparison import COMPARED
+from gdiv.checks.stake_scores import score_stakes
 from gdiv.figures.markup import (
     Html,
     as_sentence,

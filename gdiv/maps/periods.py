@@ -51,6 +51,16 @@ def own_periods(velocity: xr.Dataset) -> Periods | None:
     return pd.DatetimeIndex(start.values.ravel()), pd.DatetimeIndex(end.values.ravel())
 
 
+def stated_period(velocity: xr.Dataset) -> tuple[pd.Timestamp, pd.Timestamp] | None:
+    """Start and end of all maps of ``vx``, from coordinates or attributes; None if unknown."""
+    if periods := own_periods(velocity):
+        return periods[0].min(), periods[1].max()
+    for start, end in PERIOD_ATTRIBUTES:
+        if {start, end} <= velocity.attrs.keys() and SPANNED not in velocity.attrs:
+            return pd.Timestamp(velocity.attrs[start]), pd.Timestamp(velocity.attrs[end])
+    return None
+
+
 def period_attributes(start: pd.Timestamp, end: pd.Timestamp) -> dict[str, str]:
     """Format a period as ``date_start`` and ``date_end``."""
     has_times = end - start < SHORT and (start, end) != (start.normalize(), end.normalize())

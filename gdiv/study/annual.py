@@ -3,7 +3,7 @@
 import numpy as np
 import xarray as xr
 
-from gdiv.checks.mosaics import compare_with_truth, score_intervals, true_mosaic
+from gdiv.checks.twin_scores import compare_with_truth, score_intervals, true_mosaic
 from gdiv.maps.filters import stable_ground_velocity
 from gdiv.maps.tiled import TILE, fits_memory
 from gdiv.pixels.arrays import Mask

@@ -13,7 +13,7 @@ from typing import Any
 import pandas as pd
 
 from gdiv.base.installation import shipped_path
-from gdiv.checks.real_data.gps import GROUPS
+from gdiv.checks.swiss_references import GROUPS
 from gdiv.study.claims import find_claim
 from gdiv.study.stored.workspace import log_access
 

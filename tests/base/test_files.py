@@ -11,7 +11,7 @@ import requests
 from gdiv.base.errors import redacted, short_message
 from gdiv.base.files import file_sizes, read_text
 from gdiv.base.safe_writing import replacing, write_json
-from gdiv.checks.stakes import read_stakes
+from gdiv.checks.stake_files import read_stakes
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.outlines import read_outline
 

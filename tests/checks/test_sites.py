@@ -8,7 +8,7 @@ import shapely
 import xarray as xr
 
 from gdiv import load_catalog
-from gdiv.checks.real_data import gps
+from gdiv.checks import swiss_references
 from gdiv.checks.sites import (
     average_residuals,
     average_surveys,
@@ -48,33 +48,33 @@ def test_surveys_count_by_their_duration_and_only_within_the_study():
 
 @pytest.mark.parametrize(("vx", "residual"), [(30, 0), (-30, 60), (np.nan, 30)])
 def test_a_wrong_direction_counts_and_a_gap_is_no_motion(vx, residual):
-    table = compare_with_sites(make_map(vx, 0), survey([30.0]))
+    table = compare_with_sites(make_map(vx, 0), survey([30.0]), RHONE.crs)
     assert table.residual["A"] == pytest.approx(residual, abs=0.1)
 
 
 def test_stakes_without_a_direction_give_the_difference_of_speeds():
     sites = average_surveys(at_one_place(year=[2016, 2018, 2019], speed=[40, 50, 500]), RHONE)
-    assert compare_with_sites(make_map(-30, 40), sites).residual["A"] == 5
+    assert compare_with_sites(make_map(-30, 40), sites, RHONE.crs).residual["A"] == 5
 
 
 @pytest.mark.parametrize(("travel", "downstream"), [(1, 0), (0, 200)])
 def test_a_vector_is_read_where_its_path_has_the_middle_of_the_survey(travel, downstream):
     velocity = make_map(1, 0).assign_attrs(travel_years=travel)
     velocity["vx"] = velocity.vx * (velocity.x - EAST)
-    assert compare_with_sites(velocity, survey([400.0])).estimated["A"] == downstream
+    assert compare_with_sites(velocity, survey([400.0]), RHONE.crs).estimated["A"] == downstream
 
 
 def test_no_stakes_and_stakes_beyond_the_map_give_no_score():
     beyond = survey([30.0]).assign(x=EAST + 900)
     for sites in (beyond, average_surveys(at_one_place(year=[], speed=[]), RHONE)):
-        residuals = compare_with_sites(make_map(1, 0), sites).residual
+        residuals = compare_with_sites(make_map(1, 0), sites, RHONE.crs).residual
         assert np.isnan(average_residuals(residuals, {})["at_stakes"])
 
 
 def test_each_site_of_the_rhone_glacier_is_on_the_tongue_or_on_firn():
-    residuals = pd.Series(2.0, gps.DEVELOPMENT_SITES + gps.TEST_SITES)
+    residuals = pd.Series(2.0, swiss_references.DEVELOPMENT_SITES + swiss_references.TEST_SITES)
     residuals["S01"] = 7
-    groups = gps.GROUPS["rhone"]
+    groups = swiss_references.GROUPS["rhone"]
     scores = average_residuals(residuals, groups)
     assert sorted(groups["tongue"] + groups["firn"]) == sorted(residuals.index)
     assert (scores["tongue"], scores["firn"], scores["test"]) == (2, 3, 2)

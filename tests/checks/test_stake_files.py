@@ -13,7 +13,8 @@ import pyproj
 import pytest
 import xarray as xr
 
-from gdiv.checks.stakes import compare_with_stakes, read_stakes
+from gdiv.checks.stake_comparison import compare_with_stakes
+from gdiv.checks.stake_files import read_stakes
 from gdiv.checks.surveys import StakeError
 
 HEADER = "name,year,speed,lon,lat\n"

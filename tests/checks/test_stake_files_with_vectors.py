@@ -6,7 +6,7 @@ import pandas as pd
 import pyproj
 import pytest
 
-from gdiv.checks.stakes import read_stakes
+from gdiv.checks.stake_files import read_stakes
 from gdiv.checks.surveys import StakeError, surveyed_ends
 
 #: One stake that moves 30 m to the east and 40 m to the south in two years.

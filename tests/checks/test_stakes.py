@@ -8,7 +8,9 @@ import shapely
 import xarray as xr
 
 from gdiv.catalog import load_catalog
-from gdiv.checks import stakes
+from gdiv.checks.stake_comparison import compare_with_stakes
+from gdiv.checks.stake_files import read_stakes
+from gdiv.checks.stake_scores import score_matchers, score_stakes
 
 
 @pytest.mark.filterwarnings("ignore:.*outside the map")
@@ -24,21 +26,19 @@ def test_maps_are_interpolated_at_stakes_inside_the_map():
         geometry=gpd.points_from_xy([340045, 341000, 340050], [5085950, 5085950, 5085950]),
         crs=epsg,
     ).to_crs(4326)
-    table = stakes.compare_with_stakes(data, surveyed, 2021, epsg)
-    assert table.name.tolist() == ["in"]
+    table = compare_with_stakes(data, surveyed, 2021, epsg)
+    assert table.status.tolist() == ["compared", "outside the map"]
     assert table.estimated[0] == pytest.approx(4.5, abs=1e-3) and table.difference[
         0
     ] == pytest.approx(-2.5, abs=1e-3)
     for turned in (data.transpose("x", "y"), data.sortby("y")):
-        pd.testing.assert_frame_equal(
-            stakes.compare_with_stakes(turned, surveyed, 2021, epsg), table
-        )
-    everything = stakes.compare_with_stakes(data.rio.write_crs(epsg), surveyed)
-    assert everything.name.tolist() == ["in", "other year"]
+        pd.testing.assert_frame_equal(compare_with_stakes(turned, surveyed, 2021, epsg), table)
+    everything = compare_with_stakes(data.rio.write_crs(epsg), surveyed)
+    assert everything.name.tolist() == ["in", "out", "other year"]
 
 
 def test_stakes_of_the_catalog_replace_missing_ones(tmp_path):
-    surveyed = stakes.read_stakes(tmp_path, load_catalog().glaciers["mer-de-glace"])
+    surveyed = read_stakes(tmp_path, load_catalog().glaciers["mer-de-glace"])
     assert (
         set(surveyed.name) == {"Tacul", "Trélaporte", "Échelets"} and surveyed.crs.to_epsg() == 4326
     )
@@ -67,13 +67,13 @@ def write_stakes(folder, **columns):
 def test_invalid_stakes_are_rejected_by_name(columns, message, tmp_path, glacier):
     write_stakes(tmp_path, **columns)
     with pytest.raises(ValueError, match=message):
-        stakes.read_stakes(tmp_path, glacier)
+        read_stakes(tmp_path, glacier)
 
 
 def test_stakes_are_read_from_a_table(tmp_path, glacier):
     path = tmp_path / "stakes.csv"
     path.write_text("Name;Lon;Lat;Year;Speed\n12;6,94;45,9;2021;10,5\n", encoding="cp1252")
-    (stake,) = stakes.read_stakes(tmp_path, glacier).itertuples()
+    (stake,) = read_stakes(tmp_path, glacier).itertuples()
     assert (stake.name, stake.year, stake.speed) == ("12", 2021, 10.5)
     assert (stake.geometry.x, stake.geometry.y) == (6.94, 45.9)
 
@@ -93,15 +93,15 @@ def test_stakes_are_read_from_a_table(tmp_path, glacier):
 def test_stakes_need_a_position(table, message, tmp_path, glacier):
     (tmp_path / "stakes.csv").write_text(table, encoding="utf-8")
     with pytest.raises(ValueError, match=message):
-        stakes.read_stakes(tmp_path, glacier)
+        read_stakes(tmp_path, glacier)
 
 
 def test_years_and_speeds_may_be_text_or_dates(tmp_path, glacier):
     write_stakes(tmp_path, year=["2021"], speed=None, Speed=["10.5"])
-    table = stakes.read_stakes(tmp_path, glacier)
+    table = read_stakes(tmp_path, glacier)
     assert (table.year[0], table.speed[0]) == (2021, 10.5)
     write_stakes(tmp_path, year=[pd.Timestamp("2021-09-30")])
-    assert stakes.read_stakes(tmp_path, glacier).year[0] == 2021
+    assert read_stakes(tmp_path, glacier).year[0] == 2021
 
 
 def test_gaps_count_and_surveys_of_other_periods_do_not():
@@ -114,18 +114,18 @@ def test_gaps_count_and_surveys_of_other_periods_do_not():
             "status": ["compared", "compared", "no vector", "other period", "not measured"],
         }
     )
-    scores = stakes.score_stakes(table)
+    scores = score_stakes(table)
     assert [scores[name] for name in ("sites", "surveys", "compared", "within")] == [2, 3, 2, 1]
     assert (scores["misfit"], scores["speed_bias"]) == (5.5, -0.1)
     assert np.isnan([scores["vector_misfit"], scores["misfit_low"]]).all()
-    without_vectors = stakes.score_stakes(table.iloc[2:3])
+    without_vectors = score_stakes(table.iloc[2:3])
     assert without_vectors["compared"] == 0 and np.isnan(without_vectors["misfit"])
 
 
 def test_repeated_surveys_of_a_site_do_not_narrow_the_interval():
     once = pd.DataFrame({"name": list("ABCDEF"), "measured": 30, "difference": np.arange(6.0)})
     repeated = pd.concat([once] * 10).assign(matcher="repeated")
-    scores = stakes.score_matchers(pd.concat([once.assign(matcher="once"), repeated]))
+    scores = score_matchers(pd.concat([once.assign(matcher="once"), repeated]))
     low, value, high = scores.loc["once", ["misfit_low", "misfit", "misfit_high"]]
     assert low < value == 2.5 < high
     assert scores.misfit_low.tolist() == pytest.approx([low, low])
@@ -133,10 +133,10 @@ def test_repeated_surveys_of_a_site_do_not_narrow_the_interval():
 
 def test_a_map_without_errors_has_no_count_within_them():
     table = pd.DataFrame({"name": ["A"], "measured": 40.0, "difference": -10.0, "error": np.nan})
-    assert np.isnan(stakes.score_stakes(table)["within"])
+    assert np.isnan(score_stakes(table)["within"])
 
 
 def test_a_table_without_errors_and_status_is_scored():
     table = pd.DataFrame({"name": ["A", "B"], "measured": 40.0, "difference": [-10, None]})
-    scores = stakes.score_stakes(table)
+    scores = score_stakes(table)
     assert (scores["compared"], scores["surveys"], scores["speed_bias"]) == (1, 2, -0.25)

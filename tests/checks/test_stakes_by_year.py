@@ -4,12 +4,14 @@ import geopandas as gpd
 import numpy as np
 import pandas as pd
 import pytest
-from yearly_maps import NORTH, SPEEDS, SUMMERS, WEST, make_stack, make_years
+from yearly_maps import NORTH, SPEEDS, SUMMERS, WEST, make_stack, make_years, with_time_axis
 
+from gdiv.checks.stake_comparison import compare_with_stakes
 from gdiv.checks.stake_files import StakeError, read_stake_table
-from gdiv.checks.stakes import compare_with_stakes
-from gdiv.maps.flags import FLAGS
+from gdiv.checks.stake_scores import score_matchers, score_stakes
+from gdiv.maps.flags import DOUBTS, FLAGS
 from gdiv.maps.periods import without_period
+from gdiv.maps.years import annual_velocity, without_years
 
 SPEED = list(SPEEDS.values())
 
@@ -47,14 +49,54 @@ def test_selected_years_meet_only_their_own_surveys(select, compared):
 
 def test_a_mean_meets_the_surveys_of_its_years():
     two = make_years().sel(year=[2021, 2022])
-    table = compare_with_stakes(two.gdiv.mean_over_time(), surveys())
-    assert table.status.tolist() == ["compared", "compared", "other period"]
+    for stakes in (surveys(), speeds()):
+        table = compare_with_stakes(two.gdiv.mean_over_time(), stakes)
+        assert table.status.tolist() == ["compared", "compared", "other period"]
     with pytest.warns(UserWarning, match=r"lost the dates .*mean_over_time"):
         compare_with_stakes(without_period(two).mean("year", keep_attrs=True), surveys())
 
 
-def test_the_mean_of_a_stack_meets_all_surveys():
-    assert compare_with_stakes(make_stack(), surveys()).estimated.tolist() == [40] * 3
+@pytest.mark.parametrize("make", [surveys, speeds])
+def test_a_stack_of_any_format_gives_the_table_of_its_years(make):
+    stack = make_stack()
+    stack["flags_2022"][:] = FLAGS["filled"]
+    table = compare_with_stakes(stack, make())
+    assert table.estimated.tolist() == pytest.approx(SPEED)
+    assert table.status.tolist() == ["compared", "flagged", "compared"]
+    assert (score_stakes(table)["compared"], score_stakes(table)["surveys"]) == (2, 3)
+    assert score_matchers(table.assign(matcher="stack")).compared.item() == 3
+    for other in (annual_velocity(stack), with_time_axis(stack), stack.chunk()):
+        pd.testing.assert_frame_equal(compare_with_stakes(other, make()), table)
+
+
+def test_only_speeds_without_a_year_meet_the_mean_and_its_flags():
+    stack, stakes = make_stack(), make_stakes(speed=SPEED).assign(name=list("ABC"))
+    assert compare_with_stakes(stack, stakes).estimated.tolist() == [40] * 3
+    stack["flags"][:] = FLAGS["filled"]
+    assert set(compare_with_stakes(stack, stakes).status) == {"flagged"}
+
+
+@pytest.mark.parametrize("doubt", DOUBTS)
+def test_every_doubt_of_a_single_map_flags_its_surveys(doubt):
+    single = without_years(make_stack())
+    single["flags"][:] = FLAGS[doubt]
+    assert set(compare_with_stakes(single, surveys()).status) == {"flagged"}
+
+
+def test_speeds_of_another_year_do_not_meet_a_single_map():
+    single = without_years(make_stack())
+    single = single.assign_attrs(date_start="2021-08-15", date_end="2022-08-15")
+    statuses = compare_with_stakes(single, speeds()).status.tolist()
+    assert statuses == ["other period", "compared", "other period"]
+
+
+def test_the_ground_beside_the_ice_enters_no_estimate():
+    years = make_years()
+    years["vx"][..., 21:] = 0
+    years["flags"][..., 21:] = FLAGS["outside_outline"]
+    on_margin, beside = (speeds().set_geometry(speeds().translate(east)) for east in (4, 30))
+    assert compare_with_stakes(years, on_margin).estimated.tolist() == pytest.approx(SPEED)
+    assert set(compare_with_stakes(years, beside).status) == {"no vector"}
 
 
 def test_a_survey_takes_the_interval_that_contains_it():

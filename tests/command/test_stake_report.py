@@ -9,6 +9,7 @@ import xarray as xr
 from stack_folder import write_folder
 
 import gdiv
+from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import main, stake_report
 from gdiv.stack.notes import NO_GROUND
 
@@ -62,7 +63,7 @@ def test_stakes_and_notes_are_reported_and_stored(scenes, tmp_path, monkeypatch,
 
     (named := tmp_path / "gps.csv").write_text(SPEEDS)
     path, stakes = stake_report.find_stakes(str(named), scenes, gdiv.open_stack(scenes))
-    table = stake_report.compare_years(solved[0], stakes)
+    table = compare_with_surveys(solved[0], stakes)
     assert table.status.tolist() == ["compared", "other period", "not measured", "outside the map"]
     for rows, text in ((table, "1 of 4 surveys"), (table[1:], "0 of 3 surveys")):
         assert text in stake_report.format_stakes(stake_report.summarise_stakes(rows, path))

@@ -16,7 +16,7 @@ from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from gdiv.base.errors import InputError
-from gdiv.checks.stakes import score_stakes
+from gdiv.checks.stake_scores import score_stakes
 from gdiv.maps.flags import is_trusted
 from gdiv.raft import joint_labels, joint_prediction
 from gdiv.raft.joint_controls import control_network

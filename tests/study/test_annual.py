@@ -16,7 +16,7 @@ from rasters import write_geotiff
 import gdiv
 from gdiv import paper
 from gdiv.base.errors import StudyError
-from gdiv.checks.stakes import score_stakes
+from gdiv.checks.stake_scores import score_stakes
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.joint_network import set_by_hand
 from gdiv.scenes.best_pairs import choose_best_sets

@@ -6,7 +6,7 @@ import xarray as xr
 from scipy import ndimage
 from twin_scenes import choose_clear_pair, read_asset, true_displacement
 
-from gdiv.checks.mosaics import true_mosaic
+from gdiv.checks.twin_scores import true_mosaic
 from gdiv.pixels.contrast import local_contrast
 from gdiv.twin.truth import read_truth, true_velocity, with_true_motion
 

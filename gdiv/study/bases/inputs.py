@@ -19,7 +19,7 @@ from gdiv.base.files import read_text
 from gdiv.base.safe_writing import swap
 from gdiv.catalog import Source, built_in_catalog
 from gdiv.checks.sites import Selection, select_stakes
-from gdiv.checks.stakes import read_stakes
+from gdiv.checks.stake_files import read_stakes
 from gdiv.pixels.arrays import Image
 from gdiv.scenes import outlines
 from gdiv.scenes.by_place import grid_of_items

@@ -8,7 +8,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.safe_writing import remove
-from gdiv.checks.stakes import compare_with_surveys
+from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.maps.export import STORE, write_zarr
 from gdiv.study.bases.figures import StudyFigures
 from gdiv.study.stored.outputs import CHECKSUMS, REPORT, Context
@@ -50,13 +50,10 @@ class StudyProducts(StudyFigures):
             From `gdiv.study.annual.stack_product`.
         """
         from gdiv.maps.tiled import StoredMap
-        from gdiv.maps.years import annual_velocity
         from gdiv.stack.checkpoints import CHECKPOINTS
         from gdiv.study.job import JOINED, Solved, remove_checkpoints, write_stack  # loads Numba
 
-        surveys = compare_with_surveys(
-            annual_velocity(product), self.stakes(), crs=self.glacier.crs
-        )
+        surveys = compare_with_surveys(product, self.stakes(), crs=self.glacier.crs)
         stakes = None if surveys.empty else surveys
         folder = self.folder / "products" / "stack"
         folder.mkdir(parents=True, exist_ok=True)

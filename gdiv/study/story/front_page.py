@@ -6,14 +6,13 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.safe_writing import replacing
-from gdiv.checks.stakes import compare_with_surveys
+from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.figures.markup import Html, as_sentence, bullets, join, show_picture, tabulate, tag
 from gdiv.figures.method_names import method_label
 from gdiv.figures.report import SECTIONS, join_sections, render_page
 from gdiv.figures.report_contents import Contents, Context
 from gdiv.figures.report_map import collect_map
 from gdiv.figures.report_sections import list_surveys, state_verdict
-from gdiv.maps.years import annual_velocity
 from gdiv.study.answer import ADVICE, STACK, list_claims
 from gdiv.study.job import remove_checkpoints
 from gdiv.study.runner.execution import read_notebook
@@ -57,7 +56,7 @@ def publish_page(study: Study, stack: xr.Dataset, scores: pd.DataFrame) -> None:
     # The verdict states the notes of its own map.
     own = tuple(shown.attrs.get("notes", "").splitlines())
     others = [each for each in list_warnings(study.folder) if not each.endswith(own)]
-    surveys = compare_with_surveys(annual_velocity(stack), study.stakes(), crs=study.glacier.crs)
+    surveys = compare_with_surveys(stack, study.stakes(), crs=study.glacier.crs)
     credits = f"Scenes: {study.source.label}.", study.note
     context = Context(image=scene.values, stakes=surveys, credits=credits)
     contents = Contents(shown, context)

@@ -6,9 +6,9 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
-from gdiv.checks.mosaics import true_mosaic
-from gdiv.checks.real_data.gps import GROUPS
 from gdiv.checks.sites import average_residuals, compare_with_sites
+from gdiv.checks.swiss_references import GROUPS
+from gdiv.checks.twin_scores import true_mosaic
 from gdiv.figures.comparisons import plot_stakes
 from gdiv.figures.method_names import method_label
 from gdiv.maps.flags import is_trusted
@@ -132,7 +132,8 @@ def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") 
     whole = with_zero_motion(maps)
     scores = score_ice(study, whole).reindex(columns=SCORES)
     _, sites, notes = study._select_stakes()
-    compared = {name: compare_with_sites(each, sites) for name, each in whole.items()}
+    crs = study.glacier.crs
+    compared = {name: compare_with_sites(each, sites, crs) for name, each in whole.items()}
     for name, table in compared.items():
         errors = average_residuals(table.residual, GROUPS.get(study.key, {}))
         if REPEATS_LABEL in table:

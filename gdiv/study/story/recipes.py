@@ -5,8 +5,9 @@ from collections.abc import Mapping
 import pandas as pd
 import xarray as xr
 
-from gdiv.checks.mosaics import compare_with_truth, score_intervals, true_mosaic
-from gdiv.checks.stakes import compare_with_surveys, score_matchers
+from gdiv.checks.stake_comparison import compare_with_surveys
+from gdiv.checks.stake_scores import score_matchers
+from gdiv.checks.twin_scores import compare_with_truth, score_intervals, true_mosaic
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.years import REPEATS_LABEL
 from gdiv.paper import average_pairs

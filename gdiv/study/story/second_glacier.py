@@ -7,7 +7,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import StudyError
-from gdiv.checks.real_data.sets import fetch_stack
+from gdiv.checks.data_sets import fetch_stack
 from gdiv.figures.comparisons import plot_speed_row
 from gdiv.figures.method_names import method_label
 from gdiv.maps.flags import is_trusted

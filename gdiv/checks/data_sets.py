@@ -1,21 +1,27 @@
 """The one way to real data for benches, tests and notebooks.
 
 A set is a file or folder with a name such as ``swiss/rhone``. It is taken from the user's own
-folder of data if that has it, and is otherwise made from its originals, in the cache.
+folder of data if that has it, and is otherwise made from its originals, in the cache. Run this
+module to fetch some sets, by default all, and to print their paths.
 """
 
+import argparse
 import os
+import sys
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
+from gdiv.base.errors import FixableError
 from gdiv.base.files import cache_folder, hash_parts
 from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
 from gdiv.base.safe_writing import replacing
-from gdiv.checks.real_data import aletsch, gps, millan, swiss
-from gdiv.checks.real_data.originals import DataError, download, read_registry
+from gdiv.checks import swiss_references as references
+from gdiv.checks.originals import DataError, download, read_registry
+from gdiv.checks.swiss_references import write_surveys
+from gdiv.checks.swiss_scenes import CROPS, write_aletsch, write_stack
 
 #: Environment variable that names the user's own folder; by default ``shared`` beside a checkout.
 FOLDER_VARIABLE = "GDIV_DATA"
@@ -24,7 +30,7 @@ VERSION = "1"
 #: Set of each Swiss glacier. Those in ``more-ice`` are for tests alone.
 STACKS = {
     glacier: f"{'more-ice' if glacier in ('ischmeer', 'silvretta') else 'swiss'}/{glacier}"
-    for glacier in swiss.CROPS
+    for glacier in CROPS
 }
 RHONE_GPS = "swiss/rhone-gps.csv"
 RHONE_TEST_GPS = "sources/rhone-gps-test.csv"
@@ -42,18 +48,18 @@ class Conversion(NamedTuple):
 
 def _write_millan(originals: Sequence[Path], folder: Path) -> None:
     folder.mkdir()
-    for glacier, number in millan.COVERED.items():
-        cells = millan.read_cells(originals[number], fetch_stack(glacier) / "outline.geojson")
+    for glacier, number in references.MILLAN_GRIDS.items():
+        cells = references.read_cells(originals[number], fetch_stack(glacier) / "outline.geojson")
         cells.to_csv(folder / f"{glacier}.csv", index=False)
-    (folder / "NOTE.md").write_text(millan.CREDIT, "utf-8")
+    (folder / "NOTE.md").write_text(references.MILLAN_CREDIT, "utf-8")
 
 
 SETS = {
-    **{name: Conversion(name, partial(swiss.write_stack, key)) for key, name in STACKS.items()},
-    ALETSCH: Conversion(ALETSCH, aletsch.write_scenes),
-    RHONE_GPS: Conversion("gps", partial(gps.write_surveys, "rhone", gps.DEVELOPMENT_SITES)),
-    RHONE_TEST_GPS: Conversion("gps", partial(gps.write_surveys, "rhone", gps.TEST_SITES)),
-    SILVRETTA_GPS: Conversion("gps", partial(gps.write_surveys, "silvretta", ())),
+    **{name: Conversion(name, partial(write_stack, key)) for key, name in STACKS.items()},
+    ALETSCH: Conversion(ALETSCH, write_aletsch),
+    RHONE_GPS: Conversion("gps", partial(write_surveys, "rhone", references.DEVELOPMENT_SITES)),
+    RHONE_TEST_GPS: Conversion("gps", partial(write_surveys, "rhone", references.TEST_SITES)),
+    SILVRETTA_GPS: Conversion("gps", partial(write_surveys, "silvretta", ())),
     MILLAN: Conversion(MILLAN, _write_millan),
 }
 
@@ -120,3 +126,13 @@ def identify_set(name: str) -> str:
 
 def _cache() -> Path:
     return cache_folder(f"real-{VERSION}")
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("names", nargs="*", default=SETS, metavar="SET", help=", ".join(SETS))
+    try:
+        for name in parser.parse_args().names:
+            print(fetch_set(name))
+    except FixableError as error:
+        sys.exit(f"gdiv: {error}")

@@ -6,9 +6,10 @@ import warnings
 from pathlib import Path
 
 from gdiv.base.safe_writing import remove_parts, replacing
-from gdiv.checks.real_data import gps, swiss
-from gdiv.checks.real_data.originals import DataError, download
-from gdiv.checks.real_data.sets import STACKS, make_set
+from gdiv.checks.data_sets import STACKS, make_set
+from gdiv.checks.originals import DataError, download
+from gdiv.checks.swiss_references import GPS_CREDIT, SURVEYED, read_surveys
+from gdiv.checks.swiss_scenes import CREDIT, CRS
 
 STAKES = "stakes.csv"
 NOTE = "NOTE.md"
@@ -25,8 +26,8 @@ def write_real_sample(glacier: str, parent: Path) -> Path:
     scenes = make_set(STACKS[glacier])
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        _copy_scenes(scenes, folder, swiss.CREDIT + f"\n{gps.CREDIT}" * (glacier in gps.SURVEYED))
-        if glacier in gps.SURVEYED and not (folder / STAKES).exists():
+        _copy_scenes(scenes, folder, CREDIT + f"\n{GPS_CREDIT}" * (glacier in SURVEYED))
+        if glacier in SURVEYED and not (folder / STAKES).exists():
             _add_stakes(glacier, folder)
     except DataError:
         raise
@@ -53,11 +54,11 @@ def _copy_scenes(scenes: Path, folder: Path, credit: str) -> None:
 
 def _add_stakes(glacier: str, folder: Path) -> None:
     try:
-        surveys = gps.read_surveys(glacier, *download("gps"))
+        surveys = read_surveys(glacier, *download("gps"))
     except DataError as error:
         warnings.warn(
             f"the scenes are kept, but the GPS surveys are missing: {error}", stacklevel=3
         )
         return
     with replacing(folder / STAKES) as unfinished:
-        surveys.assign(crs=swiss.CRS).to_csv(unfinished, index=False)
+        surveys.assign(crs=CRS).to_csv(unfinished, index=False)

@@ -1,17 +1,24 @@
-"""Annual GPS surveys of GLAMOS, from a public map that holds a copy of its table."""
+"""Tabulate independent velocities of Swiss glaciers from their public originals.
+
+The annual GPS surveys of GLAMOS are from a public map that holds a copy of its table. The velocity
+map of Millan et al. (2022) is from two grids of OGGM.
+"""
 
 import json
 import re
 from collections.abc import Sequence
 from pathlib import Path
 
+import geopandas as gpd
 import numpy as np
 import pandas as pd
+import shapely
+import xarray as xr
 from pyproj import Transformer
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.files import read_text
-from gdiv.checks.real_data.swiss import CRS, DECIMALS
+from gdiv.checks.swiss_scenes import CRS, DECIMALS
 
 #: Names of the surveyed glaciers in the table.
 SURVEYED = {"rhone": "Rhonegletscher", "silvretta": "Silvrettagletscher"}
@@ -34,10 +41,16 @@ YEARS = (2016, 2018)
 LV03 = 21781
 #: Distance within which stakes are one site, m; several years of motion on Silvretta.
 SAME_SITE = 50
-CREDIT = """\
+GPS_CREDIT = """\
 GPS: GLAMOS (2025), Swiss Glacier Flow Velocity, release 2025, doi:10.18750/flowvelocity.2025.r2025,
 from a copy at github.com/com-480-data-visualization/glaciers. These surveys are free for scientific
 and non-commercial use, if their source is named.
+"""
+#: Number of the original of Millan et al. (2022) that covers each glacier.
+MILLAN_GRIDS = {"ischmeer": 0, "lang": 0, "mittelaletsch": 0, "oberer-grindelwald": 1}
+MILLAN_CREDIT = """\
+Millan et al. (2022), doi:10.1038/s41561-021-00885-z, as resampled by OGGM. From
+github.com/jouvetg/igm (GPL-3.0) and github.com/joh-brunner/glacier-projections (no stated licence).
 """
 
 
@@ -90,4 +103,18 @@ def write_surveys(
     """Write the surveys of some sites, or of all if none is named, and the credit beside them."""
     table = read_surveys(glacier, *originals)
     (table[table.name.isin(sites)] if sites else table).to_csv(path, index=False)
-    path.with_name("NOTE.md").write_text(CREDIT, "utf-8")
+    path.with_name("NOTE.md").write_text(GPS_CREDIT, "utf-8")
+
+
+def read_cells(original: Path, outline: Path) -> pd.DataFrame:
+    """Tabulate Millan's cells that lie wholly on a glacier, in metres and m/yr along `CRS`."""
+    with xr.open_dataset(original) as grid:
+        cells = grid[["millan_vx", "millan_vy", "topo"]].to_dataframe(["y", "x"])
+        to_map = Transformer.from_crs(grid.attrs["pyproj_srs"], CRS, always_xy=True).transform
+        side = float(abs(grid.x[1] - grid.x[0]))
+    cells = cells.dropna().reset_index().astype(float)  # float32 resolves only half a metre
+    x, y = np.array(to_map(cells.x, cells.y))
+    end_x, end_y = to_map(cells.x + cells.millan_vx, cells.y + cells.millan_vy)
+    inner = gpd.read_file(outline).to_crs(CRS).union_all().buffer(-side / 2)
+    columns = {"x": x, "y": y, "vx": end_x - x, "vy": end_y - y, "elevation": cells.topo}
+    return pd.DataFrame(columns)[shapely.contains_xy(inner, x, y)].round(1)

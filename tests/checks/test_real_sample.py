@@ -13,13 +13,13 @@ from real_sets import REQUIRED, need_set
 
 import gdiv
 from gdiv.base.files import hash_file
-from gdiv.checks.real_data import millan, originals, sets, swiss
+from gdiv.checks import data_sets, originals, swiss_references, swiss_scenes
 from gdiv.command import main
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.item_tables import list_files
 from gdiv.scenes.load import read_numbers
 
-CROP = swiss.Crop(453000, 5162000, 48, 40)
+CROP = swiss_scenes.Crop(453000, 5162000, 48, 40)
 PIXELS = np.random.default_rng(0).integers(1000, 6000, (3, 40, 48), np.uint16)
 SCENES = ("ice_20150908.tif", "ice_20160909.tif")
 SURVEY = {"stake": "1505", "glacier": "Rhonegletscher", "dx": 30, "dy": -40, "altitude": 2600}
@@ -32,7 +32,7 @@ def host(serve, tmp_path, monkeypatch):
     (www := tmp_path / "www").mkdir()
     for name in SCENES:
         stretched = PIXELS.repeat(2, 1).repeat(2, 2)
-        swiss.write_bands(www / name, stretched, "abc", "EPSG:2056", CROP.transform)
+        swiss_scenes.write_bands(www / name, stretched, "abc", "EPSG:2056", CROP.transform)
     others = [{"stake": "R5"}, {"glacier": "another"}, {"date_to": "2019-09-01"}]
     point = {"coordinates": [8.389, 46.608]}
     features = [{"geometry": point, "properties": SURVEY | each} for each in [{}, *others]]
@@ -41,7 +41,7 @@ def host(serve, tmp_path, monkeypatch):
     rows = [f"{key},{name},1,{hash_file(www / name)}" for name, key in files.items()]
     (www / "list.csv").write_text("\n".join(["set,path,size,sha256", *rows]))
     monkeypatch.setattr(originals, "REGISTRY", www / "list.csv")
-    monkeypatch.setitem(swiss.CROPS, "rhone", CROP)
+    monkeypatch.setitem(swiss_scenes.CROPS, "rhone", CROP)
     monkeypatch.setenv("GDIV_DATA", str(tmp_path / "own"))
     monkeypatch.chdir(tmp_path)
     return serve(www)
@@ -105,13 +105,13 @@ def test_no_file_of_the_user_is_replaced(host, tmp_path, capsys):
 
 
 def test_a_set_comes_from_the_users_folder_or_else_from_the_host(host, tmp_path):
-    assert sets.find_set("swiss/rhone") is None
+    assert data_sets.find_set("swiss/rhone") is None
     (own := tmp_path / "own/swiss/rhone").mkdir(parents=True)
-    assert sets.fetch_stack("rhone") == own
+    assert data_sets.fetch_stack("rhone") == own
     assert not host.requested
-    together = sets.fetch_together("swiss/rhone", sets.RHONE_GPS)
+    together = data_sets.fetch_together("swiss/rhone", data_sets.RHONE_GPS)
     assert (together / "swiss/rhone/scenes.csv").exists()
-    assert together / sets.RHONE_GPS == sets.find_set(sets.RHONE_GPS)
+    assert together / data_sets.RHONE_GPS == data_sets.find_set(data_sets.RHONE_GPS)
 
 
 @pytest.mark.parametrize(
@@ -167,8 +167,10 @@ def test_cells_of_the_other_map_lie_wholly_on_the_ice(host, tmp_path):
     axes = {"y": 5162070.0 - 100 * np.arange(6), "x": 452930.0 + 100 * np.arange(7)}
     one = xr.DataArray(np.ones((6, 7)), axes)
     layers = {"millan_vx": 30 * one, "millan_vy": -40 * one, "topo": 2600 * one}
-    xr.Dataset(layers, attrs={"pyproj_srs": swiss.CRS}).to_netcdf(tmp_path / "grid.nc")
-    cells = millan.read_cells(tmp_path / "grid.nc", sets.fetch_stack("rhone") / "outline.geojson")
+    xr.Dataset(layers, attrs={"pyproj_srs": swiss_scenes.CRS}).to_netcdf(tmp_path / "grid.nc")
+    cells = swiss_references.read_cells(
+        tmp_path / "grid.nc", data_sets.fetch_stack("rhone") / "outline.geojson"
+    )
     assert sorted(set(cells.y)) == [5161670, 5161770, 5161870]
     assert set(zip(cells.vx, cells.vy, strict=True)) == {(30, -40)}
 

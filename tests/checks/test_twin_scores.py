@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.checks import mosaics
+from gdiv.checks import twin_scores
 
 SIDE = 400
 
@@ -29,16 +29,16 @@ def with_errors(truth, seed):
 def test_the_interval_contains_the_score_and_is_not_that_of_independent_pixels(truth):
     ice = np.ones((SIDE, SIDE), bool)
     mosaic = with_errors(truth, 0)
-    interval = mosaics.score_intervals(mosaic, truth, ice)
-    score = mosaics.compare_with_truth(mosaic, truth, ice)
+    interval = twin_scores.score_intervals(mosaic, truth, ice)
+    score = twin_scores.compare_with_truth(mosaic, truth, ice)
     assert interval["rmse_low"] < score["rmse"] < interval["rmse_high"]
     assert interval["rmse_high"] - interval["rmse_low"] > 10 * score["rmse"] / SIDE
 
 
 def test_without_ice_there_is_no_interval(truth):
-    empty = mosaics.score_intervals(truth, truth, np.zeros((SIDE, SIDE), bool))
+    empty = twin_scores.score_intervals(truth, truth, np.zeros((SIDE, SIDE), bool))
     assert np.isnan(list(empty.values())).all()
-    exact = mosaics.score_intervals(truth, truth, np.ones((SIDE, SIDE), bool))
+    exact = twin_scores.score_intervals(truth, truth, np.ones((SIDE, SIDE), bool))
     assert exact["rmse_high"] == 0
 
 
@@ -46,7 +46,7 @@ def test_compare_with_truth_reports_lost_motion():
     truth = xr.Dataset(
         {n: (("y", "x"), np.full((10, 10), value)) for n, value in (("vx", 30.0), ("vy", -40.0))}
     )
-    result = mosaics.compare_with_truth(truth * 0.9, truth, np.ones((10, 10), bool))
+    result = twin_scores.compare_with_truth(truth * 0.9, truth, np.ones((10, 10), bool))
     assert result["along"] == pytest.approx(-0.1)
     assert result["rmse"] == pytest.approx(5)
     assert result["valid"] == 1
@@ -55,4 +55,4 @@ def test_compare_with_truth_reports_lost_motion():
 def test_maps_on_different_grids_are_not_compared(truth):
     shifted = truth.assign_coords(y=truth.y + 5)
     with pytest.raises(ValueError, match="exact"):
-        mosaics.compare_with_truth(shifted, truth, np.ones((SIDE, SIDE), bool))
+        twin_scores.compare_with_truth(shifted, truth, np.ones((SIDE, SIDE), bool))

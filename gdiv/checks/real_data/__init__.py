@@ -1,1 +1,0 @@
-"""Real scenes and surveys, which are downloaded from their public originals."""
