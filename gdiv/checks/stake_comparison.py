@@ -334,7 +334,7 @@ def field_around(velocity: xr.Dataset, points: Points, crs: Any) -> Field:
         ends = (positions.min(), positions.max()) if positions.size else (0, 0)
         low, high = sorted(int(abs(velocity[axis].values - end).argmin()) for end in ends)
         window[axis] = slice(max(low - MARGIN, 0), high + MARGIN + 1)
-    return Field(velocity.isel(window).rio.write_crs(crs))
+    return Field(velocity.isel(window).compute().rio.write_crs(crs))
 
 
 def _with_vectors(table: pd.DataFrame, travel: Points) -> pd.DataFrame:
