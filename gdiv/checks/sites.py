@@ -90,7 +90,7 @@ def _select_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> gpd.GeoDataFr
     return stakes[shared >= MIN_OVERLAP * shorter]
 
 
-def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: str) -> pd.DataFrame:
+def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: int | str) -> pd.DataFrame:
     """Read the nearest vector at each site within a map; a gap counts as no motion.
 
     The ``residual`` is the length of the difference of the vectors, or without a surveyed direction

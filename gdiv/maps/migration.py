@@ -40,8 +40,8 @@ def split_time_axis(stack: xr.Dataset) -> tuple[xr.Dataset, list[xr.Dataset]]:
     axes = stack["year"].dims  # none, once a single year is selected
 
     # A mask has turned the series into maps, which no longer describe the ice that is left.
-    series = {key: stack[key] for key in GLACIER_SPEEDS if key in stack and stack[key].dims == axes}
-    series = {key: values.values for key, values in series.items()}
+    stated = filter(stack.__contains__, GLACIER_SPEEDS)
+    series = {key: stack[key].values for key in stated if stack[key].dims == axes}
     annual = stack[list(names)].rename(names).drop_attrs(deep=False)
     annual = annual.assign_coords({name: stack[name].variable.compute() for name in LABELS})
     years = []

@@ -223,8 +223,8 @@ def _join_maps(maps: Sequence[xr.Variable]) -> xr.Variable:
     if any(each.chunks or each._in_memory for each in maps):
         joined = xr.Variable.concat(maps, "year")
     else:  # xarray would read all of a file that was opened without Dask
-        lazy = indexing.CopyOnWriteArray(indexing.LazilyIndexedArray(_UnreadYears(maps)))
-        joined = xr.Variable(("year", *first.dims), lazy, first.attrs)
+        lazy: Any = indexing.LazilyIndexedArray(_UnreadYears(maps))
+        joined = xr.Variable(("year", *first.dims), indexing.CopyOnWriteArray(lazy), first.attrs)
     joined.encoding = {key: first.encoding[key] for key in JOINED_ENCODINGS & first.encoding.keys()}
     return joined
 
