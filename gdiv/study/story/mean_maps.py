@@ -97,7 +97,7 @@ def open_layers(
         if "flags" in own:
             values |= {"error": own.v_error.values, "flagged": ~is_trusted(own["flags"])}
         shown = {key: ice.copy(data=each.astype("f4")).where(ice) for key, each in values.items()}
-        compared = compare_with_sites(whole, sites)
+        compared = compare_with_sites(whole, sites, study.glacier.crs)
         stakes = sites[["x", "y"]].assign(surveyed=compared.measured, mapped=compared.estimated)
         table = stakes.dropna().rename_axis("name").reset_index()
         layers[method_label(name)] = xr.Dataset(shown | {"scene": grey}), table
