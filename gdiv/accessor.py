@@ -19,9 +19,6 @@ if TYPE_CHECKING:
     from gdiv.maps.shapes import Places
     from gdiv.maps.thickness import Thickness
 
-#: Errors that equal the one ``error`` of a stored time series of pairs.
-SERIES_ERRORS = ("vx_error", "vy_error", "v_error")
-
 
 @xr.register_dataset_accessor("gdiv")
 class GdivAccessor:
@@ -210,7 +207,7 @@ class GdivAccessor:
         xarray.Dataset
             The dataset with ``v_east``, ``v_north`` and their errors (m/yr).
         """
-        from gdiv.maps.products import rotate_to_true_north
+        from gdiv.maps.reprojection import rotate_to_true_north
 
         return rotate_to_true_north(self._require("vx", "vy"))
 
@@ -231,7 +228,7 @@ class GdivAccessor:
             ``flags``, the years and the trend. Larger pixels have the mean of their vectors, and
             every flag of these.
         """
-        from gdiv.maps.products import reproject_velocity
+        from gdiv.maps.reprojection import reproject_velocity
 
         return reproject_velocity(self._require("vx", "vy"), crs, resolution)
 
@@ -480,12 +477,10 @@ class GdivAccessor:
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
         from gdiv.maps.export import north_up
-        from gdiv.maps.foreign import in_metres_per_year
         from gdiv.maps.products import speed
+        from gdiv.maps.quantities import in_metres_per_year
 
         dataset = north_up(in_metres_per_year(self._dataset))
-        if "error" in dataset:
-            dataset = dataset.assign(dict.fromkeys(SERIES_ERRORS, dataset.error))
         if "v" not in dataset and {"vx", "vy"} <= set(dataset):
             dataset = dataset.assign(v=speed(dataset))
         missing = [name for name in names if name not in dataset]

@@ -71,7 +71,7 @@ def _compute_pair(arguments: argparse.Namespace, notes: list[str]) -> None:
     # Imported here, so that other commands start fast.
     import gdiv
     from gdiv.command.step_reports import show_progress
-    from gdiv.maps.pair_summary import format_summary, summarise_pair
+    from gdiv.maps.summaries import format_summary, summarise_pair
     from gdiv.stack.preparation import MIN_SIDE
 
     images = gdiv.open_pair(

@@ -36,13 +36,11 @@ DOUBTS = {
 }
 #: Their bits. Few pairs are no doubt, because the stated error includes them.
 DOUBT_BITS = sum(FLAGS[name] for name in DOUBTS)
-#: Doubts about a whole pair.
-PAIR_DOUBTS = ("unregistered", "other_orbit")
 #: Required uncertainty (two standard errors) of the Global Climate Observing System, m/yr
 #: (GCOS-245).
 GCOS_GOAL = 10.0
 GCOS_THRESHOLD = 100.0
-#: Minimum fraction of ice in a pixel of a coarsened pair that counts as ice.
+#: Share from which a part decides for the whole, such as the ice in a larger pixel.
 HALF = 0.5
 #: Minimum number of pairs.
 MIN_PAIRS = 3

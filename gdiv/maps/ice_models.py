@@ -17,7 +17,8 @@ from gdiv.maps.field import SQUARE, Field, ProductError
 from gdiv.maps.flags import HALF
 from gdiv.maps.geotiffs import REPEATED_ATTRIBUTES
 from gdiv.maps.periods import with_own_period
-from gdiv.maps.products import layer_attributes, reproject_velocity
+from gdiv.maps.products import layer_attributes
+from gdiv.maps.reprojection import reproject_velocity
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.grid import grid_crs, pixel_centres, with_crs

@@ -1,8 +1,8 @@
-"""Read the stacks that formats 2 and 3 stored; formats 0 and 1 had none.
+"""Read the velocities that formats 0 to 3 stored; `gdiv.maps.years.upgrade` applies these steps.
 
-These have their years along a dimension ``time``, as ``annual_v`` and the like. xarray selects a
+A stack had its years along a dimension ``time``, as ``annual_v`` and the like. xarray selects a
 year only in those variables, and leaves ``v`` as the mean of all years, with the dates of that one.
-They are recognised by their content, since a copy by xarray keeps the number of any format.
+Forms are recognised by their content, since a copy by xarray keeps the number of any format.
 """
 
 import numpy as np
@@ -23,20 +23,27 @@ LABELS = ("year", "start", "end")
 LONGEST_SEASON = pd.Timedelta(days=270)
 
 
+def with_all_errors(velocity: xr.Dataset) -> xr.Dataset:
+    """Give a series of pairs its one ``error`` under the names of today's three."""
+    if "error" not in velocity:
+        return velocity
+    names = (name for name in ("vx_error", "vy_error", "v_error") if name not in velocity)
+    return velocity.assign(dict.fromkeys(names, velocity["error"]))
+
+
 def has_time_axis(velocity: xr.Dataset) -> bool:
-    """Recognise such a stack, also after a selection of its years."""
+    """Recognise an earlier stack, also after a selection of its years."""
     has_maps = any(str(name).startswith(PREFIX) for name in velocity.data_vars)
     return has_maps and all(name in velocity.variables for name in LABELS)
 
 
 def split_time_axis(stack: xr.Dataset) -> tuple[xr.Dataset, list[xr.Dataset]]:
-    """Split such a stack into its mean and its years, without reading a map."""
+    """Split an earlier stack into its mean and its years, without reading a map."""
     stack = stack.set_coords(LABELS)
     names = {name: name.removeprefix(PREFIX) for name in map(str, stack) if name.startswith(PREFIX)}
     mean = stack.drop_vars(
         [*names, *LABELS, *GLACIER_SPEEDS, "time", "time_bounds"], errors="ignore"
     )
-    mean = mean.copy()
     axes = stack["year"].dims  # none, once a single year is selected
 
     # A mask has turned the series into maps, which no longer describe the ice that is left.
@@ -53,6 +60,7 @@ def split_time_axis(stack: xr.Dataset) -> tuple[xr.Dataset, list[xr.Dataset]]:
         if "flags" not in year and "flags" in mean:  # up to release 0.2.0
             year["flags"] = mean["flags"].variable
         years.append(year)
+    mean = mean.copy()
     for variable in mean.variables.values():
         variable.encoding.pop("coordinates", None)  # a stored selection names its year there
     return mean, years
@@ -66,7 +74,7 @@ def _forget_axis(layer: xr.Variable) -> None:
 
 
 def require_all_years(velocity: xr.Dataset) -> None:
-    """Refuse such a stack if years were selected from it, since its mean is not theirs."""
+    """Refuse an earlier stack if years were selected from it, since its mean is not theirs."""
     if not all(name in velocity.variables for name in LABELS):
         return
     if PERIODS in velocity.attrs:  # which the years alone never state

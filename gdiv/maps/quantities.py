@@ -1,16 +1,17 @@
-"""Read other people's maps of thickness or speed, in metres or m/yr."""
+"""Read other people's maps of thickness, speed or velocity, in metres or m/yr."""
 
 import re
 from pathlib import Path
 from typing import NamedTuple
 
+import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.axes import LENGTHS, UNSTATED, metres_per
-from gdiv.scenes.regridding import Map, interpolate, read_part
+from gdiv.scenes.regridding import NODATA_KEYS, Map, decode, interpolate, read_part
 
 #: Years, by the pattern of a unit.
 TIMES = {
@@ -20,6 +21,11 @@ TIMES = {
 }
 #: A rate without a gap, such as ma-1.
 JOINED_RATE = r"^([kcm]?m)(a|yr?|d|s)(?=\^?-1)"
+#: Maps of a velocity whose unit is converted.
+LAYERS = ("v", "vx", "vy", "v_error", "vx_error", "vy_error")
+#: Attributes that describe the numbers of a file.
+PACKING = {*NODATA_KEYS, "scale_factor", "add_offset", "valid_min", "valid_max", "valid_range"}
+UNIT = "meter/year"
 
 
 class Quantity(NamedTuple):
@@ -57,3 +63,18 @@ def convert_map(part: Map, quantity: Quantity, grid: GeoBox) -> Image:
     """Bring a map onto a grid, in metres or m/yr, without its impossible values."""
     factor = metres_per_year(part.unit) if quantity.is_rate else metres_per(part.unit)
     return interpolate(part, factor, (0, quantity.highest), grid)
+
+
+def in_metres_per_year(velocity: xr.Dataset) -> xr.Dataset:
+    """Apply the scale, the no-data value and the unit that each layer declares, lazily."""
+    converted = {}
+    for name in filter(velocity.__contains__, LAYERS):
+        layer = velocity[name]
+        unit = layer.attrs.get("units") or velocity.get("vx", layer).attrs.get("units")
+        if unit == UNIT and layer.dtype.kind == "f" and PACKING.isdisjoint(layer.attrs):
+            continue
+        numbers = decode(layer).data * metres_per_year(str(unit or ""))
+        labels = {key: text for key, text in layer.attrs.items() if key not in PACKING}
+        mapping = {key: text for key, text in layer.encoding.items() if key == "grid_mapping"}
+        converted[name] = xr.Variable(layer.dims, numbers, labels | {"units": UNIT}, mapping)
+    return velocity.assign(converted)

@@ -14,8 +14,8 @@ from gdiv.maps import TARGETS
 from gdiv.maps.export import write_dataset, write_netcdf
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid, read_model_file
-from gdiv.maps.products import reproject_velocity
 from gdiv.maps.qgis import SPEED_STYLE, write_layers
+from gdiv.maps.reprojection import reproject_velocity
 from gdiv.maps.years import list_years, select_year
 from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
 

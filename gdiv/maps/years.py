@@ -15,7 +15,13 @@ import xarray as xr
 from xarray.core import indexing
 
 from gdiv.base.errors import InputError
-from gdiv.maps.migration import GLACIER_SPEEDS, has_time_axis, require_all_years, split_time_axis
+from gdiv.maps.migration import (
+    GLACIER_SPEEDS,
+    has_time_axis,
+    require_all_years,
+    split_time_axis,
+    with_all_errors,
+)
 from gdiv.maps.periods import own_periods, with_own_period
 from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
 from gdiv.pixels.arrays import Series
@@ -110,7 +116,7 @@ def _name_maps(velocity: xr.Dataset) -> dict[int, dict[str, str]]:
 def upgrade(velocity: xr.Dataset) -> xr.Dataset:
     """Give a velocity of an earlier format today's form; lazily, and without a copy."""
     require_all_years(velocity)
-    return _without_time_axis(velocity)
+    return with_all_errors(_without_time_axis(velocity))
 
 
 def _without_time_axis(velocity: xr.Dataset) -> xr.Dataset:

@@ -13,7 +13,6 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.parallel import load_in_task, side_by_side
-from gdiv.maps.filters import SMOOTHING, find_slope, is_uphill
 from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
 from gdiv.maps.products import layer_attributes
 from gdiv.maps.standard_errors import speed_error
@@ -29,6 +28,7 @@ from gdiv.stack.lakes import NEVER
 from gdiv.stack.notes import Departure
 from gdiv.stack.one_block import Block
 from gdiv.stack.seasons import Span
+from gdiv.stack.slope import SMOOTHING, find_slope, is_uphill
 
 YX = ("y", "x")
 #: Sigmas at which SciPy ends the Gaussian that smooths the elevation.

@@ -9,7 +9,7 @@ import xarray as xr
 
 from gdiv.maps.flags import HALF, has_flag, is_trusted, share_flagged
 from gdiv.maps.same_ice import LARGE_GAP, hidden_shares
-from gdiv.maps.speeds import format_speed
+from gdiv.maps.summaries import format_speed
 from gdiv.maps.years import each_year, list_years
 from gdiv.pixels.enlargement import describe_enlargement
 from gdiv.scenes.passes import INFERRED

@@ -11,8 +11,8 @@ from gdiv.base.errors import InputError
 from gdiv.maps import tiled
 from gdiv.maps.export import STORE
 from gdiv.maps.flags import flag_pixels, has_flag
-from gdiv.maps.pair_summary import format_dates
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
+from gdiv.maps.summaries import format_dates
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks

@@ -4,7 +4,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.checks.twin_scores import compare_with_truth, score_intervals, true_mosaic
-from gdiv.maps.filters import stable_ground_velocity
+from gdiv.maps.summaries import stable_ground_velocity
 from gdiv.maps.tiled import TILE, fits_memory
 from gdiv.pixels.arrays import Mask
 from gdiv.raft.joint_labels import Labels, label_frames

@@ -21,7 +21,7 @@ from gdiv.base.safe_writing import Content, remove
 from gdiv.figures.animation import clearest_summers
 from gdiv.maps import tiled
 from gdiv.maps.export import STORE
-from gdiv.maps.speeds import summarise_headline
+from gdiv.maps.summaries import summarise_headline
 from gdiv.maps.tiled import list_tiles
 from gdiv.maps.years import ANNUAL
 from gdiv.pixels.arrays import Mask

@@ -6,7 +6,7 @@ methods are in ``bases``, one file for each job.
 
 from dataclasses import dataclass
 
-from gdiv.study.bases.products import StudyProducts
+from gdiv.study.bases.stack_product import StudyProducts
 
 
 @dataclass(frozen=True, repr=False)

@@ -52,3 +52,8 @@ def test_a_masked_stack_loses_only_the_series_of_all_its_ice():
     stack = with_time_axis(with_years(make_channel()))
     annual = gdiv.annual_velocity(stack.where(stack.v > 45))
     assert annual.glacier_speed.isnull().all() and annual.v.min() > 0.8 * 45
+
+
+def test_the_one_error_of_a_series_of_pairs_is_that_of_each_component():
+    series = make_channel()[["vx", "vy", "v_error", "flags"]].rename(v_error="error")
+    assert series.gdiv.area_means().vx_error[0] == 2

@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 from pyproj import Geod, Transformer
 
-from gdiv.maps.products import reproject_velocity, rotate_to_true_north
+from gdiv.maps.reprojection import reproject_velocity, rotate_to_true_north
 from gdiv.scenes.grid import with_crs
 
 GEOD = Geod(ellps="WGS84")

@@ -1,11 +1,10 @@
-"""Detect false motion: that of stable ground, and that against the slope."""
+"""Find the slope of the terrain, and the ice that seems to move against it."""
 
 import numpy as np
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.pixels.arrays import Image, Mask, Series
-from gdiv.pixels.statistics import nmad, pool_components
+from gdiv.pixels.arrays import Image
 
 #: Standard deviation of the smoothing of the terrain, m, since ice responds to the slope over
 #: several ice thicknesses.
@@ -16,27 +15,6 @@ MIN_SLOPE = 3.0
 MIN_SIGNAL = 3.0
 #: Maximum angle between motion and steepest descent, degrees.
 MAX_ANGLE = 90.0
-
-
-def stable_ground_velocity(velocity: xr.Dataset, stable: Mask) -> dict[str, float]:
-    """Compute the apparent velocity of stable ground in m/yr; NaN without a value on it.
-
-    ``bias`` is the length of the median vector, and ``nmad`` pools both components.
-    """
-    x, y = vectors_on(velocity, stable)
-    if not x.size:
-        return dict.fromkeys(("bias", "nmad"), float("nan"))
-    return {
-        "bias": float(np.hypot(np.median(x), np.median(y))),
-        "nmad": float(pool_components(nmad(x), nmad(y))),
-    }
-
-
-def vectors_on(velocity: xr.Dataset, where: Mask) -> tuple[Series, Series]:
-    """Select both components of the valid vectors at the given pixels."""
-    vectors = np.stack([velocity[name].values[where] for name in ("vx", "vy")])
-    x, y = vectors[:, np.isfinite(vectors).all(0)]
-    return x, y
 
 
 def find_slope(elevation: Image, spacing: float) -> Image:

@@ -1,10 +1,10 @@
-"""False motion: against the slope, and of stable ground."""
+"""Motion against the slope is flagged."""
 
 import numpy as np
 import pytest
 import xarray as xr
 
-from gdiv.maps import filters
+from gdiv.stack.slope import find_slope, is_uphill
 
 
 def make_uniform(vx, vy, error=2.0, size=240):
@@ -13,7 +13,7 @@ def make_uniform(vx, vy, error=2.0, size=240):
 
 
 def find_uphill(velocity, elevation):
-    return filters.is_uphill(velocity, filters.find_slope(elevation, spacing=10.0))
+    return is_uphill(velocity, find_slope(elevation, spacing=10.0))
 
 
 def falling_towards(azimuth, size=240, spacing=10.0, slope=0.2):
@@ -44,13 +44,3 @@ def test_slow_ice_flat_ground_and_unknown_ground_are_not_flagged():
     holes = np.where(np.arange(240) < 40, np.nan, steep)
     found = find_uphill(uphill, holes)
     assert not found[:, :40].any() and found[:, 120:-30].all()
-
-
-def test_stable_ground_gives_bias_and_spread():
-    noise = np.random.default_rng(1).normal(size=(2, 80, 80))
-    velocity = make_uniform(3 + noise[0], 4 + noise[1], size=80)
-    everywhere = np.ones((80, 80), bool)
-    ground = filters.stable_ground_velocity(velocity, everywhere)
-    assert ground["bias"] == pytest.approx(5, abs=0.1)
-    assert ground["nmad"] == pytest.approx(1, abs=0.05)
-    assert np.isnan(list(filters.stable_ground_velocity(velocity, ~everywhere).values())).all()

@@ -5,7 +5,7 @@ import pytest
 import xarray as xr
 
 from gdiv.maps.flags import FLAGS
-from gdiv.maps.pair_summary import format_summary, summarise_pair
+from gdiv.maps.summaries import format_summary, stable_ground_velocity, summarise_pair
 from gdiv.scenes.grid import with_crs
 
 AXES = ("y", "x")
@@ -66,3 +66,13 @@ def test_the_speed_of_a_pixel_is_that_on_the_ground(pair, velocity):
     enlarged = pair.assign(map_scale=2 * pair.map_scale)
     full, half = (summarise_pair(each, velocity)["pixel_speed"] for each in (pair, enlarged))
     assert full == pytest.approx(100, rel=0.01) and half == full / 2
+
+
+def test_stable_ground_gives_bias_and_spread():
+    noise = np.random.default_rng(1).normal(size=(2, 80, 80))
+    velocity = xr.Dataset({"vx": (AXES, 3 + noise[0]), "vy": (AXES, 4 + noise[1])})
+    everywhere = np.ones((80, 80), bool)
+    ground = stable_ground_velocity(velocity, everywhere)
+    assert ground["bias"] == pytest.approx(5, abs=0.1)
+    assert ground["nmad"] == pytest.approx(1, abs=0.05)
+    assert np.isnan(list(stable_ground_velocity(velocity, ~everywhere).values())).all()
