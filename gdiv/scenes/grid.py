@@ -12,6 +12,7 @@ from typing import Any, TypeAlias, cast
 import dask.array as da
 import numpy as np
 import numpy.typing as npt
+import odc.geo.xr  # noqa: F401  (registers .odc)
 import rioxarray  # noqa: F401  (registers .rio)
 import shapely
 import xarray as xr
