@@ -30,9 +30,9 @@ COMMANDS = {
     "clean": "gdiv.command.studies:clean",
     "search": "gdiv.command.studies:search_scenes",
     "notebooks": "gdiv.command.studies:copy_notebooks",
-    "glaciers": "gdiv.command.studies:show_glaciers",
-    "sources": "gdiv.command.studies:show_sources",
-    "catalog": "gdiv.command.studies:show_catalogs",
+    "glaciers": "gdiv.command.lists:show_glaciers",
+    "sources": "gdiv.command.lists:show_sources",
+    "catalog": "gdiv.command.lists:show_catalogs",
 }
 #: Exit status after an interruption and after a closed pipe: 128 plus the signal, as in shells.
 INTERRUPTED = 130

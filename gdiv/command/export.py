@@ -5,8 +5,9 @@ from pathlib import Path
 
 import xarray as xr
 
-from gdiv.base.errors import ForeignFileError, StudyError, not_writable, short_message
+from gdiv.base.errors import ForeignFileError, StudyError, short_message
 from gdiv.maps import TARGETS
+from gdiv.study.stored.output_folder import check_outputs, not_written
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")
@@ -28,13 +29,11 @@ def export_product(arguments: argparse.Namespace) -> None:
     except ForeignFileError:
         raise
     except OSError as error:
-        raise not_writable(path.parent, error, "-o") from None
+        raise not_written(path.parent, error) from None
     print(f"wrote {path} from {store}", *_advise(arguments, path), sep="\n")
 
 
 def _open_store(store: Path) -> xr.Dataset:
-    from gdiv.study.stored.outputs import check_outputs
-
     # Zarr would read a lost chunk as no data.
     if fault := check_outputs(store.parent).get(store.name):
         raise StudyError(f"{store} is damaged: {fault}; repeat the command that wrote it")
@@ -54,8 +53,6 @@ def _open_store(store: Path) -> xr.Dataset:
 
 def _advise(arguments: argparse.Namespace, path: Path) -> list[str]:
     """State what the export contains, and how its program reads it."""
-    from gdiv.maps.ice_models import IGM_ERROR
-
     if arguments.target == "netcdf":
         return ["CF-1.8, in m/yr; use the vectors with flags == 0"]
     if arguments.target == "qgis":
@@ -67,6 +64,8 @@ def _advise(arguments: argparse.Namespace, path: Path) -> list[str]:
             return [*lines, "for the grid of a glacier directory, add: --grid gridded_data.nc"]
         append = "to_netcdf(gdir.get_filepath('gridded_data'), mode='a')"
         return [*lines, f"next: xarray.load_dataset({str(path)!r}).{append}"]
+    from gdiv.maps.ice_models import IGM_ERROR
+
     with xr.open_dataset(path) as model:
         covered = float(model.uvelsurfobs.notnull().where(model.icemask > 0).mean())
         error = model.attrs.get(IGM_ERROR)

@@ -30,7 +30,7 @@ from gdiv.study.region.plan import (
 )
 from gdiv.study.runner.freshness import hash_content
 from gdiv.study.stored.cluster import connect, use_cluster
-from gdiv.study.stored.outputs import holding
+from gdiv.study.stored.output_folder import holding
 from gdiv.study.stored.replaced import Replaced
 
 #: File extensions of catalogs, which are run unchanged.

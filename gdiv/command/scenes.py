@@ -8,7 +8,8 @@ from gdiv.base.errors import InputError
 from gdiv.command.notes import collecting_notes
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
-from gdiv.study.stored.outputs import Context, holding, list_written, save_velocity
+from gdiv.study.stored.output_folder import holding
+from gdiv.study.stored.outputs import Context, list_written, save_velocity
 from gdiv.study.stored.replaced import Replaced
 
 

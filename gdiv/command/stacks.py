@@ -31,10 +31,11 @@ from gdiv.study.by_name import (
     provenance_of,
 )
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
-from gdiv.study.job import remove_checkpoints, solve_into, with_images, write_stack
+from gdiv.study.job import load_if_small, remove_checkpoints, solve_into, with_images, write_stack
 from gdiv.study.own_glacier import key_of
 from gdiv.study.stored.cluster import connect, use_cluster
-from gdiv.study.stored.outputs import Context, holding, list_written
+from gdiv.study.stored.output_folder import holding
+from gdiv.study.stored.outputs import Context, list_written
 from gdiv.study.stored.replaced import Replaced
 
 #: File with the verdict on each scene of an archive, and its columns.
@@ -157,6 +158,7 @@ def _solve(
     with use_cluster(arguments.cluster), show_progress() as report:
         print(f"solving {counted(cube.sizes['scene'], 'scene')} of {size}", flush=True)
         connect()
+        cube = load_if_small(cube)
         limit = {} if arguments.max_speed is None else {"max_speed": arguments.max_speed}
         solved = solve_into(folder, cube, provenance_of(cube), fill=not arguments.no_fill, **limit)
         summary = solved.summary

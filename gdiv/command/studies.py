@@ -11,7 +11,7 @@ from gdiv.base.files import hash_parts
 from gdiv.base.formats import FORMAT_KEY
 from gdiv.base.installation import checkout, environment
 from gdiv.base.safe_writing import locked
-from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, load_catalog, own_catalog
+from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
@@ -30,7 +30,7 @@ from gdiv.study.runner.plan import format_plan, plan_run
 from gdiv.study.runner.request import Request, plan_request
 from gdiv.study.runner.run import NOTEBOOKS, run_study
 from gdiv.study.stored.cleaning import clean_run
-from gdiv.study.stored.outputs import CHECKSUMS, check_outputs, is_unfinished
+from gdiv.study.stored.output_folder import CHECKSUMS, check_outputs, is_unfinished
 from gdiv.study.stored.page import FRONT_PAGE
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import (
@@ -57,37 +57,6 @@ CONTENTS = {
     "figures/": "every figure as PNG and SVG",
     "claims.json": "all numbers, with units and meanings",
 }
-CATALOG_HELP = f"""\
-The built-in catalog is
-  {CATALOG_FILE}
-To add glaciers, sources or profiles, write them to a YAML file of the same format and pass it with
---catalog FILE or the environment variable {OWN_CATALOG}; its entries are merged with the built-in
-ones."""
-
-
-def show_glaciers(arguments: argparse.Namespace) -> None:
-    """List the glaciers."""
-    for key, glacier in load_catalog().glaciers.items():
-        years = ", ".join(map(str, glacier.years.seasons))
-        print(
-            f"{key:<15}{glacier.label}, {glacier.country}: {glacier.pairing.rule} pairs, "
-            f"{glacier.speed[0]:g}-{glacier.speed[1]:g} m/yr, seasons {years}"
-        )
-    print("These keys give synthetic scenes, unless a --source or the profile names real ones.")
-
-
-def show_sources(arguments: argparse.Namespace) -> None:
-    """List the sources."""
-    for key, source in load_catalog().sources.items():
-        print(f"{key:<32}{source.label} ({source.licence})")
-
-
-def show_catalogs(arguments: argparse.Namespace) -> None:
-    """Check the catalogs and print their paths."""
-    load_catalog()
-    own = own_catalog()
-    print(CATALOG_HELP)
-    print(f"Your own catalog: {own}" if own else "You have not set a catalog of your own.")
 
 
 def run_named(arguments: argparse.Namespace) -> None:

@@ -2,3 +2,5 @@
 
 #: Programs and formats of ``gdiv export``, with the default name of each export.
 TARGETS = {"netcdf": "velocity.nc", "igm": "igm.nc", "oggm": "oggm.nc", "qgis": "qgis"}
+#: File by which an export for QGIS is recognised.
+SPEED_STYLE = "v.qml"

@@ -40,6 +40,8 @@ OWN_VARIABLE = re.compile(
 NO_VARIABLE = re.compile(r"\..*|zarr\.json|Thumbs\.db|desktop\.ini|.*\.aux\.xml")
 #: Side of a tile of a GeoTIFF and of a chunk of netCDF, pixels.
 TILE = 512
+#: Bytes of a dataset up to which netCDF is written without Dask, which is faster.
+AT_ONCE = 100_000_000
 #: Compression of netCDF; higher levels gain little.
 COMPRESSION = {"zlib": True, "complevel": 1, "shuffle": True, "contiguous": False}
 #: Maximum packed value.
@@ -126,6 +128,8 @@ def _create_netcdf(dataset: xr.Dataset, path: Path) -> None:
         if {"y", "x"} <= set(layer.dims):
             tile = {dim: min(n, TILE) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items()}
             layer.encoding = layer.encoding | COMPRESSION | {"chunksizes": tuple(tile.values())}
+    if dataset.nbytes > AT_ONCE:
+        dataset = dataset.chunk(y=4 * TILE, x=4 * TILE)
     cache = netCDF4.get_chunk_cache()
     netCDF4.set_chunk_cache(0)  # of each variable; every chunk is written once
     try:
@@ -135,7 +139,7 @@ def _create_netcdf(dataset: xr.Dataset, path: Path) -> None:
             warnings.catch_warnings(),
         ):
             warnings.filterwarnings("ignore", "endian-ness")  # Zarr names the native order
-            dataset.chunk(y=4 * TILE, x=4 * TILE).to_netcdf(plain, engine="netcdf4")
+            dataset.to_netcdf(plain, engine="netcdf4")
     except RuntimeError as error:  # HDF5 reports a full disk in this way
         raise OSError(errno.EIO, str(error)) from None
     finally:

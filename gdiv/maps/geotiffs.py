@@ -121,8 +121,8 @@ def create_geotiff(velocity: xr.Dataset, name: str, path: Path, keep_flagged: bo
     """
     is_screened = name in VELOCITY_LAYERS and not keep_flagged
     maps = velocity[[name, "flags"] if is_screened and "flags" in velocity else [name]]
-    if maps.chunks:  # each tile would compute its chunks again
-        maps = maps.compute()
+    if any(layer.chunks for layer in maps.variables.values()):
+        maps = maps.compute()  # each tile would compute its chunks again
     with rasterio.Env(GDAL_CACHEMAX=GDAL_CACHE), MemoryFile() as plain, MemoryFile() as final:
         with plain.open(**_describe_raster(maps[name]), **SPARSE) as file:
             _write_tags(file, maps, name)

@@ -31,8 +31,7 @@ from gdiv.maps.periods import with_own_period
 from gdiv.maps.years import annual_velocity, is_stack, select_year
 from gdiv.pixels.arrays import Image
 
-#: File that every such folder has, and the names of all its files.
-SPEED_STYLE = "v.qml"
+#: Names of all files of such a folder.
 LAYER_FILE = re.compile(
     rf"({'|'.join(VELOCITY_LAYERS)}|v_\d{{4}}|arrows|doubted|centreline)\.(tif|gpkg|qml)"
 )

@@ -24,6 +24,8 @@ from gdiv.scenes.grid import grid_crs, meridian_convergence, require_crs, with_c
 SCALAR_LAYERS = ("count", "quality", "resolution", "v_change_error", *CHANGE_LAYERS)
 #: Minimum fraction of a new pixel that has velocities; other pixels stay empty.
 MIN_COVERED = 0.5
+#: Bytes of the maps of one period up to which they are read first; Dask would triple the time.
+AT_ONCE = 100_000_000
 
 
 def rotate_to_true_north(velocity: xr.Dataset) -> xr.Dataset:
@@ -66,6 +68,8 @@ def reproject_velocity(
 
 def _reproject_maps(velocity: xr.Dataset, crs: int | str | GeoBox, resolution: float) -> xr.Dataset:
     """Resample ``vx``, ``vy`` and the layers that describe them; the result has no CRS yet."""
+    if velocity.nbytes <= AT_ONCE:
+        velocity = velocity.compute()
     rotated = rotate_to_true_north(velocity)
     left, bottom, right, top = rotated.rio.bounds()
     size = min(right - left, top - bottom)

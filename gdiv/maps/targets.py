@@ -10,11 +10,10 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import check_limit, listed
-from gdiv.maps import TARGETS
+from gdiv.maps import SPEED_STYLE, TARGETS
 from gdiv.maps.export import write_dataset, write_netcdf
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.ice_models import arrange_for_igm, arrange_for_oggm, place_on_grid, read_model_file
-from gdiv.maps.qgis import SPEED_STYLE, write_layers
 from gdiv.maps.reprojection import reproject_velocity
 from gdiv.maps.years import list_years, select_year
 from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
@@ -52,6 +51,8 @@ def export_velocity(velocity: xr.Dataset, target: str, path: Path, request: Requ
         velocity = reproject_velocity(velocity.compute(), grid, abs(grid.resolution.x))
     if target == "netcdf":
         return write_netcdf(velocity, path)
+    from gdiv.maps.qgis import write_layers  # loads much of SciPy
+
     write_layers(velocity, path, request.keep_flagged)
     return path
 

@@ -25,7 +25,8 @@ from gdiv.stack.product import velocity_from_stack
 from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.study.job import Solved, with_images, write_stack
 from gdiv.study.own_glacier import key_of
-from gdiv.study.stored.outputs import REPORT, Context, holding, save_product
+from gdiv.study.stored.output_folder import holding
+from gdiv.study.stored.outputs import REPORT, Context, save_product
 from gdiv.study.stored.replaced import Replaced
 
 #: Attributes of a cube that its velocity keeps.

@@ -16,7 +16,7 @@ import pandas as pd
 import xarray as xr
 
 import gdiv
-from gdiv.base.parallel import load_in_task
+from gdiv.base.parallel import has_cluster, load_in_task
 from gdiv.base.safe_writing import Content, remove
 from gdiv.figures.animation import clearest_summers
 from gdiv.maps import tiled
@@ -28,12 +28,15 @@ from gdiv.pixels.arrays import Mask
 from gdiv.pixels.windows import whole_of
 from gdiv.stack.checkpoints import CHECKPOINTS, remove_blocks
 from gdiv.stack.covers import share_bare
+from gdiv.stack.screening import read_scenes
 from gdiv.stack.summary import SUMMARISED, SUMMARISED_YEARLY, summarise_stack
 from gdiv.study.stored.outputs import Context, save_velocity
 from gdiv.study.stored.replaced import Replaced
 
 #: Pixels of each scene by which the background of a map is chosen; this bounds the memory.
 INSPECTED = 50_000
+#: Bytes of a cube up to which it stays in memory; the solver and the report each read it.
+KEPT_CUBE = 64 * 2**20
 #: Folder among the checkpoints that holds the store until the product is written.
 JOINED = "joined"
 
@@ -87,6 +90,13 @@ def find_store(folder: Path, cube: xr.Dataset) -> Path | None:
     if maps * cube.glacier.size <= tiled.MAX_VALUES:
         return None
     return folder / CHECKPOINTS / JOINED / STORE
+
+
+def load_if_small(cube: xr.Dataset) -> xr.Dataset:
+    """Read the scenes of a small cube once, unless the workers of a cluster are to read them."""
+    if cube.reflectance.nbytes > KEPT_CUBE or has_cluster():
+        return cube
+    return cube.assign(reflectance=cube.reflectance.copy(data=read_scenes(cube.reflectance.data)))
 
 
 def solve_into(

@@ -57,7 +57,7 @@ def test_a_full_disk_is_reported_in_one_sentence(number, capsys, monkeypatch):
     def fill(arguments):
         raise OSError(number, os.strerror(number))
 
-    monkeypatch.setattr("gdiv.command.studies.show_sources", fill)
+    monkeypatch.setattr("gdiv.command.lists.show_sources", fill)
     assert main(["sources"]) == 1
     assert capsys.readouterr().err == (
         "gdiv: the disk is full; free some space and repeat the command\n"

@@ -13,7 +13,8 @@ from known_flow import CENTRE, make_channel, make_flow, with_years
 from yearly_maps import with_time_axis
 
 from gdiv.figures.report_contents import COMPANIONS
-from gdiv.study.stored.outputs import Context, check_outputs, save_product
+from gdiv.study.stored.output_folder import check_outputs
+from gdiv.study.stored.outputs import Context, save_product
 from gdiv.study.stored.replaced import Replaced
 
 pytestmark = pytest.mark.slow

@@ -39,6 +39,8 @@ def has_values(path, row=ROW):
 def test_only_vectors_in_doubt_are_left_out(stack, chunks, tmp_path):
     stored = stack.gdiv.to_zarr(tmp_path / "velocity.zarr")
     lazy = xr.open_dataset(stored, decode_coords="all", chunks=chunks)
+    if chunks is not None:  # Zarr chooses chunks by their bytes, so flags have larger ones
+        lazy["v"] = lazy.v.chunk(y=30)
     paths = lazy.gdiv.to_geotiff(tmp_path)
     assert tmp_path / "v_trend.tif" in paths
     for path in paths:

@@ -11,7 +11,8 @@ from gdiv.base.safe_writing import remove
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.maps.export import STORE, write_zarr
 from gdiv.study.bases.figures import StudyFigures
-from gdiv.study.stored.outputs import CHECKSUMS, REPORT, Context
+from gdiv.study.stored.output_folder import CHECKSUMS
+from gdiv.study.stored.outputs import REPORT, Context
 from gdiv.study.stored.replaced import Replaced
 
 

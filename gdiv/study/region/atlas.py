@@ -13,7 +13,8 @@ from gdiv.maps.export import STORE
 from gdiv.study.region.mosaic import Lattice, lattice_of, open_mean, write_mosaic
 from gdiv.study.region.plan import ATLAS, OUTLINE, PAGE, PRODUCTS, list_sheets
 from gdiv.study.runner.freshness import recipe_hash
-from gdiv.study.stored.outputs import CHECKSUMS, REPORT, check_outputs, is_unfinished, save_product
+from gdiv.study.stored.output_folder import CHECKSUMS, check_outputs, is_unfinished
+from gdiv.study.stored.outputs import REPORT, save_product
 from gdiv.study.stored.replaced import Replaced
 
 #: Folder of a region that holds a mosaic until its files are written.

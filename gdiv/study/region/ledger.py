@@ -5,7 +5,7 @@ from typing import Any
 
 from gdiv.stack import STACK
 from gdiv.study.region.plan import PRODUCTS, SUMMARY
-from gdiv.study.stored.outputs import CHECKSUMS, check_outputs
+from gdiv.study.stored.output_folder import CHECKSUMS, check_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.stored.results import find_damage, locate, measure_size, record_step, recorded_sizes
 from gdiv.study.stored.run_record import RECIPE, SHARED, read_run, write_run

@@ -22,7 +22,7 @@ from gdiv.scenes.spelling import match_names, suggest_names
 from gdiv.study.opening import resolve_source
 from gdiv.study.own_glacier import key_of
 from gdiv.study.region.costs import Estimate, estimate_rendered, estimate_stacks
-from gdiv.study.stored.outputs import CHECKSUMS
+from gdiv.study.stored.output_folder import CHECKSUMS
 from gdiv.study.stored.replaced import Replaced
 
 #: Files of the plan and of the results in the folder of a region.

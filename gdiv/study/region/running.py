@@ -29,7 +29,7 @@ from gdiv.study.region.groups import group_glaciers
 from gdiv.study.region.overview import SUMMARY_FILES, plan_summary
 from gdiv.study.region.together import Complex, FetchedGroup
 from gdiv.study.runner.freshness import recipe_hash
-from gdiv.study.stored.outputs import holding, mark_unfinished, write_outputs
+from gdiv.study.stored.output_folder import holding, mark_unfinished, write_outputs
 from gdiv.study.stored.replaced import Replaced
 from gdiv.study.study import Study
 

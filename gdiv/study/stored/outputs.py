@@ -1,16 +1,7 @@
-"""The output folder of a pair, a stack or a region: its lock, its record and its products.
-
-A command holds the folder while it works. It finishes all new files beside the earlier ones, and
-then swaps them, so a command that fails leaves the folder as it was. A killed one cannot tidy up.
-The earlier files are therefore linked into ``replaced`` beforehand, and the record is marked as
-unfinished, so that a folder with files of two commands never passes ``gdiv check``.
-"""
+"""The files that a pair, a stack or a region's mosaic puts into its output folder."""
 
 import json
-import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -19,56 +10,27 @@ import pandas as pd
 import xarray as xr
 from dask.base import tokenize
 
-from gdiv.base.errors import StudyError, listed
 from gdiv.base.escaping import encode_csv, escape_file_name
 from gdiv.base.formats import FORMAT, FORMAT_KEY
-from gdiv.base.safe_writing import (
-    Content,
-    has_mark,
-    is_kept_elsewhere,
-    locked,
-    remove_parts,
-    write_result,
-    write_results,
-)
+from gdiv.base.safe_writing import Content
 from gdiv.figures.report_contents import (
     COMPANIONS,
     MAP as MAP,
     REPORT as REPORT,
     Context as Context,
 )
-from gdiv.maps import TARGETS
-from gdiv.maps.export import create_zarr, is_own_store
+from gdiv.maps.export import create_zarr
 from gdiv.maps.product_files import PRODUCT_FILES, arrange_for_ticoi, plan_product
 from gdiv.maps.years import is_stack
+from gdiv.study.stored.output_folder import write_outputs
 from gdiv.study.stored.replaced import Replaced
-from gdiv.study.stored.results import find_damage, measure_size
-from gdiv.study.stored.run_record import UNFINISHED, read_sealed, write_sealed
+from gdiv.study.stored.results import measure_size
 
 if TYPE_CHECKING:
     from gdiv.maps.tiled import StoredMap
 
-#: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
-CHECKSUMS = "checksums.json"
-#: Option of the commands that names their output folder.
-OPTION = "-o"
-#: The year in the default name of an export.
-DATED = re.compile(r"-\d{4}")
-#: Default names of the files of ``gdiv series``.
-SERIES = ("series.csv", "series.png")
 #: Store with the years of a stack in the form that TICOI loads.
 YEARS = "years.zarr"
-
-
-@contextmanager
-def holding(folder: Path) -> Iterator[None]:
-    """Create an output folder and lock it; a second command there raises a `StudyError`."""
-    try:
-        folder.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        raise _not_written(folder, error) from None
-    with locked(folder, option=OPTION, keep_file=False):
-        yield
 
 
 def save_velocity(
@@ -152,125 +114,3 @@ def save_product(
         outdated += COMPANIONS
     write_outputs(replaced, files, token, outdated, **_marks(velocity))
     return list(files)
-
-
-def write_outputs(
-    replaced: Replaced,
-    files: Mapping[str, Content],
-    token: str,
-    outdated: Iterable[str] = (),
-    **marks: str,
-) -> None:
-    """Write and record the files of a folder in place of all earlier ones, which are kept.
-
-    `token` is a hash of what they show; undamaged files with the same one need not be kept.
-    `outdated` names further files that an earlier result without a record may have.
-    """
-    folder = replaced.folder
-    past = read_sealed(folder / CHECKSUMS)
-    recorded = past.get("measures", {})
-    names = list(dict.fromkeys([*files, *outdated, *recorded]))
-    is_repeated = past.get("content") == token
-    if "place" in past:  # where a killed command has kept the same files
-        replaced = replace(replaced, name=past["place"])
-
-    # 1. Keep the earlier files. Only gdiv's own are discarded, if they are repeated or on request.
-    discarded = _list_untouched(folder, recorded) if is_repeated or replaced.overwrite else []
-    kept = [name for name in names if name not in discarded]
-    if "measures" not in past:  # a damaged record, or the user's file of that name
-        kept.append(CHECKSUMS)
-    try:
-        folder.mkdir(exist_ok=True)
-        remove_parts(folder, [*names, CHECKSUMS])
-        with replaced.linking(kept) as is_kept, _marking_unfinished(replaced):
-            # 2. Write all files, or none.
-            write_results(folder, files, is_kept_elsewhere, names)
-
-        # 3. Record the kept and the new files, so that both can be checked.
-        if is_kept and recorded and not discarded:
-            earlier = {"content": past.get("content"), "measures": recorded}
-            write_sealed(replaced.place / CHECKSUMS, earlier)
-        exports = _retire_exports(replaced) if recorded and not is_repeated else []
-        measures = {name: measure_size(folder / name) for name in files}
-        write_sealed(folder / CHECKSUMS, {"content": token, "measures": measures, **marks})
-    except OSError as error:
-        raise _not_written(folder, error) from None
-    if exports:
-        print(f"made from the earlier result: {listed(exports)}; repeat the commands that did so")
-    if is_kept:
-        print(f"earlier results are kept in {replaced.place}")
-
-
-def _list_untouched(folder: Path, recorded: dict[str, list[Any]]) -> list[str]:
-    """List the recorded files that are undamaged, and the stores without a file of the user."""
-    damage = find_damage(folder, recorded)
-    intact = [folder / name for name in recorded if name not in damage]
-    return [path.name for path in intact if path.is_file() or is_own_store(path)]
-
-
-@contextmanager
-def _marking_unfinished(replaced: Replaced) -> Iterator[None]:
-    """Mark the record while a block writes; if that fails, the earlier record is true again."""
-    record = replaced.folder / CHECKSUMS
-    earlier = record.read_bytes() if record.is_file() else None
-    mark_unfinished(replaced.folder, place=replaced.name)
-    try:
-        yield
-    except BaseException:
-        if earlier is not None:
-            with suppress(OSError):  # the first error names the cause
-                write_result(record, earlier, is_kept_elsewhere)
-        raise
-
-
-def _retire_exports(replaced: Replaced) -> list[str]:
-    """List the exports of the earlier result, and move those with a default name along with it.
-
-    A file of another name may be the user's own, which has inherited gdiv's mark.
-    """
-    names = [path.name for path in sorted(replaced.folder.iterdir()) if _is_export(path)]
-    if not replaced.overwrite:
-        defaults = (*TARGETS.values(), *SERIES)
-        replaced.set_aside(name for name in names if DATED.sub("", name) in defaults)
-    return names
-
-
-def _is_export(path: Path) -> bool:
-    """Recognise a series, a folder for QGIS, or gdiv's mark in the head of a netCDF file."""
-    if path.is_dir():
-        return (path / "v.qml").exists()
-    return path.name in SERIES or (path.suffix == ".nc" and has_mark(rb"gdiv ")(path))
-
-
-def _not_written(folder: Path, error: OSError) -> StudyError:
-    is_held = isinstance(error, PermissionError) and error.filename2  # a refused renaming
-    fix = (
-        "close the programs that have its files open"
-        if is_held
-        else "if the disk is full, free some space"
-    )
-    return StudyError(
-        f"cannot write to {folder} ({error.strerror or error}); {fix} and repeat the command, "
-        f"or else name another folder: {OPTION} DIR"
-    )
-
-
-def mark_unfinished(folder: Path, **notes: str) -> None:
-    """Mark the record of a folder until `write_outputs` has written all its files."""
-    record = read_sealed(folder / CHECKSUMS)
-    write_sealed(folder / CHECKSUMS, {"measures": {}, **record, **notes, UNFINISHED: True})
-
-
-def is_unfinished(folder: Path) -> bool:
-    """Check whether a command has begun to write a folder, and has not ended."""
-    return bool(read_sealed(folder / CHECKSUMS).get(UNFINISHED))
-
-
-def check_outputs(folder: Path) -> dict[str, str]:
-    """Fault of each file that `write_outputs` has recorded; empty if it has none."""
-    if not (folder / CHECKSUMS).exists():
-        return {}
-    measures = read_sealed(folder / CHECKSUMS).get("measures")
-    if measures is None:
-        return {CHECKSUMS: "its content has changed"}
-    return dict.fromkeys(measures, "") | find_damage(folder, measures)

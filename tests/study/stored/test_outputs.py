@@ -19,13 +19,8 @@ from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.stack import layout
 from gdiv.study.region import running
-from gdiv.study.stored.outputs import (
-    check_outputs,
-    holding,
-    is_unfinished,
-    save_product,
-    write_outputs,
-)
+from gdiv.study.stored.output_folder import check_outputs, holding, is_unfinished, write_outputs
+from gdiv.study.stored.outputs import save_product
 from gdiv.study.stored.replaced import Replaced
 
 #: The command, which stops when its Zarr store lacks only its name.
