@@ -2,19 +2,14 @@
 
 import dis
 import json
-import os
 import re
 import shutil
-import subprocess
-import sys
-import time
 from fnmatch import fnmatchcase
 from itertools import pairwise
 
 import nbformat
 import pytest
-from browsing import needs_chromium, watch_page
-from figure_data import EPSG, make_map
+from browsing import CELLS, IDLE, needs_chromium, open_in_lab, serving_lab, watch_page
 from places import ROOT
 
 from gdiv import load_catalog
@@ -25,11 +20,6 @@ from gdiv.study.runner.freshness import VERSIONS
 from gdiv.study.stored.results import RESULTS, find_result
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
-# Cells of a notebook for drawing an outline.
-DRAWING = (
-    "import gdiv\noutline = gdiv.draw_outline('scene.tif')\noutline",
-    "outline.save('outline.geojson')\noutline.to_frame().area.round(-3).tolist()",
-)
 DESCRIBED = load_catalog().glaciers["mer-de-glace"]
 PARAMETERS = ["glacier", "profile", "source", "workspace"]
 
@@ -321,49 +311,8 @@ def lab(smoke, tmp_path_factory):
         (folder / "notebooks" / path.name).write_text(json.dumps(content), encoding="utf-8")
     (executed,) = (smoke / "notebooks").glob("07_*.ipynb")
     shutil.copy(executed, folder / "notebooks" / "executed.ipynb")
-    make_map().rio.write_crs(EPSG).rio.to_raster(folder / "notebooks" / "scene.tif")
-    content["cells"] = [
-        {"cell_type": "code", "id": str(number), "metadata": {}, "source": source}
-        | {"execution_count": None, "outputs": []}
-        for number, source in enumerate(DRAWING)
-    ]
-    (folder / "notebooks" / "drawing.ipynb").write_text(json.dumps(content), encoding="utf-8")
-    command = [sys.executable, "-m", "jupyterlab", "--no-browser", "--allow-root"]
-    command += ["--expose-app-in-browser"]
-    command += ["--ServerApp.port=0", "--IdentityProvider.token=", f"--ServerApp.root_dir={folder}"]
-    log = (folder / "lab.log").open("w")
-    folders = {"JUPYTERLAB_WORKSPACES_DIR": str(folder / "workspaces")}
-    options = {"env": os.environ | folders, "cwd": folder, "stdout": log, "stderr": log}
-    workspace = str(ROOT / "binder" / "workspace.json")
-    imports = [sys.executable, "-m", "jupyter", "lab", "workspaces", "import", workspace]
-    subprocess.run(imports, check=True, **options)
-    server = subprocess.Popen(command, **options)
-    address = None
-    for _ in range(120):
-        time.sleep(0.5)
-        printed = (folder / "lab.log").read_text()
-        if match := re.search(r"http://(?:localhost|127\.0\.0\.1):\d+", printed):
-            address = match[0]
-            break
-    yield address
-    server.terminate()
-    server.wait(20)
-    log.close()
-
-
-CELLS = """Array.from(window.jupyterapp.shell.currentWidget.content.model.cells)
-    .filter(cell => cell.type == "code").map(cell => cell.toJSON())"""
-IDLE = """window.jupyterapp?.shell.currentWidget?.context?.isReady
-    && window.jupyterapp.shell.currentWidget.sessionContext?.session?.kernel?.status == 'idle'"""
-
-
-def open_in_lab(page, lab, name, folder="notebooks"):
-    """Open a notebook in JupyterLab and wait for its kernel."""
-    # In a workspace of its own, so that the default one remains that of Binder.
-    page.goto(f"{lab}/lab/workspaces/test/tree/{folder}/{name}.ipynb?reset")
-    page.wait_for_function(IDLE, timeout=90_000)
-    if (question := page.get_by_role("button", name="No", exact=True)).count():
-        question.first.click()
+    with serving_lab(folder, ROOT / "binder" / "workspace.json") as address:
+        yield address
 
 
 def hover_over_map(page):
@@ -437,31 +386,4 @@ def test_jupyterlab_runs_all_cells_and_draws(lab, browser, smoke, name):
     if name.startswith("07"):
         hover_over_map(page)
     page.screenshot(path=smoke.parent / f"{name}.png")
-    page.close()
-
-
-@needs_chromium
-@pytest.mark.timeout(3600)
-def test_an_outline_is_drawn_in_jupyterlab(lab, browser):
-    page, _, _ = watch_page(browser, width=1300, height=1200)
-    open_in_lab(page, lab, "drawing")
-    page.locator(".jp-Cell").first.click()
-    page.keyboard.press("Shift+Enter")
-    canvas = page.locator(".bk-Canvas").first
-    canvas.wait_for(timeout=90_000)
-    page.wait_for_timeout(1000)
-    box = canvas.bounding_box()
-    corners = [(0.2, 0.2), (0.6, 0.2), (0.6, 0.7), (0.2, 0.7)]
-    for number, (across, down) in enumerate(corners):
-        page.mouse.move(box["x"] + across * box["width"], box["y"] + down * box["height"])
-        page.mouse.down()
-        page.wait_for_timeout(500 if number in (0, 3) else 30)  # a long press begins and ends
-        page.mouse.up()
-        page.wait_for_timeout(500)
-    page.locator(".jp-Cell").last.click()
-    page.keyboard.press("Shift+Enter")
-    page.wait_for_function(f"({CELLS})[1].execution_count", timeout=60_000)
-    (output,) = page.evaluate(CELLS)[1]["outputs"]
-    (area,) = json.loads(output["data"]["text/plain"])
-    assert area == pytest.approx(0.4 * 0.5 * 400 * 400, rel=0.2)
     page.close()

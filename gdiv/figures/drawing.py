@@ -1,7 +1,9 @@
-"""Draw an outline on a scene, in a notebook."""
+"""Draw the outline of a glacier on a scene, in a notebook."""
 
+import re
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import geopandas as gpd
 import numpy as np
@@ -9,59 +11,128 @@ import rioxarray
 import shapely
 import xarray as xr
 
-from gdiv.base.errors import require_installed
+from gdiv.base.errors import InputError, require_installed
+from gdiv.base.files import hash_parts
 from gdiv.base.home import expanding_home
+from gdiv.base.safe_writing import write_result
 from gdiv.figures.panels import STRETCH
-from gdiv.figures.style import (
-    GREY,
-    ORANGE,
-)
+from gdiv.figures.style import GREY, ORANGE
 
-if TYPE_CHECKING:
-    from holoviews import Overlay
-    from holoviews.streams import PolyDraw
-
-WIDTH = 700  # screen pixels
-MAX_CELLS = 500_000  # maximum pixels of the image; larger images are subsampled
+#: Longer side of the image on the screen, and the most pixels that are sent to the browser.
+SIDE, MAX_CELLS = 700, 500_000
 HOW_TO_DRAW = "hold the button to begin, click for each corner, hold again to end"
+DRIVERS = {".geojson": "GeoJSON", ".json": "GeoJSON", ".gpkg": "GPKG"}
+#: Column with a hash of the polygons, which shows that nobody has edited a saved outline.
+MARK = "drawn_with"
+#: Scripts that keep the polygons in the browser, and put them back when the image appears.
+KEEP = """
+const [xs, ys] = ["xs", "ys"].map((name) => source.data[name].map((ring) => Array.from(ring)));
+localStorage.setItem(key, JSON.stringify({ xs, ys }));
+"""
+RESTORE = """
+const kept = localStorage.getItem(key);
+if (kept && !source.tags.length) source.setv({ data: JSON.parse(kept), tags: ["restored"] });
+"""
+#: Style of a spinner that is never shown, for which Panel would ask a public host.
+REMOTE_STYLE = re.compile(r"https://cdn\.holoviz\.org/[^\"]*\.css[^\"]*")
 
 
 class OutlineDrawing:
-    """Image with the polygons drawn on it, made by `draw_outline`; `crs` is WKT."""
+    """A scene with the polygons drawn on it, made by `draw_outline`."""
 
-    def __init__(self, view: "Overlay", stream: "PolyDraw", crs: str) -> None:
-        self._view = view
-        self._stream = stream
-        self._crs = crs
+    def __init__(self, scene: xr.DataArray) -> None:
+        step = int(np.ceil(np.sqrt(scene.size / MAX_CELLS)))
+        self._shown = scene.thin(x=step, y=step).load()
+        self._crs = scene.rio.crs.to_wkt()
+        self._key = f"gdiv outline {self._crs} {scene.rio.bounds()}"
+        self._rings: list[Any] = []
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
-        return self._view._repr_mimebundle_(include, exclude)
+        import holoviews as hv
+
+        scene = self._shown
+        height, width = (round(SIDE * side / max(scene.shape)) for side in scene.shape)
+        picture = hv.Image((scene.x.values, scene.y.values, scene.values), ["x", "y"]).opts(
+            cmap=GREY,
+            clim=tuple(np.nanpercentile(scene, STRETCH).tolist()),
+            frame_width=width,
+            frame_height=height,
+            xaxis=None,
+            yaxis=None,
+        )
+        polygons = hv.Polygons(self._rings).opts(
+            line_color=ORANGE,
+            line_width=2,
+            fill_color=ORANGE,
+            fill_alpha=0.2,
+            active_tools=["poly_draw"],
+            hooks=[self._keep_in_browser],
+        )
+        self._stream = hv.streams.PolyDraw(source=polygons, drag=False)
+        self._stream.add_subscriber(self._receive)
+        view = (picture * polygons).opts(title=HOW_TO_DRAW.replace(", hold", ",\nhold"))
+        data, metadata = view._repr_mimebundle_(include, exclude)
+        return data | {"text/html": REMOTE_STYLE.sub("data:text/css,", data["text/html"])}, metadata
+
+    def _keep_in_browser(self, plot: Any, _: Any) -> None:
+        from bokeh.models import CustomJS
+
+        shared = {"source": plot.handles["cds"], "key": self._key}
+        shared["source"].js_on_change("data", CustomJS(args=shared, code=KEEP))
+        plot.state.js_on_change("inner_width", CustomJS(args=shared, code=RESTORE))
+
+    def _receive(self, data: dict[str, Any]) -> None:
+        corners = zip(data["xs"], data["ys"], strict=True)
+        self._rings = [np.column_stack([x, y]) for x, y in corners if len(x) > 2]
 
     def to_frame(self) -> gpd.GeoDataFrame:
         """Return one row per polygon drawn so far, in the CRS of the image."""
-        drawn = self._stream.data or {}
-        corners = zip(drawn.get("xs", []), drawn.get("ys", []), strict=True)
-        rings = [np.column_stack([x, y]) for x, y in corners if len(x) > 2]
-        if not rings:
-            raise ValueError(f"no polygon has been drawn yet: {HOW_TO_DRAW}")
-        polygons = [shapely.make_valid(shapely.Polygon(ring)) for ring in rings]
+        if not self._rings:
+            raise InputError(f"no polygon has been drawn yet: {HOW_TO_DRAW}")
+        polygons = [shapely.make_valid(shapely.Polygon(ring)) for ring in self._rings]
         return gpd.GeoDataFrame(geometry=polygons, crs=self._crs)
 
+    @expanding_home
     def save(self, path: str | Path) -> Path:
-        """Write the polygons as GeoJSON.
+        """Write the polygons as GeoJSON or as a GeoPackage.
 
         Parameters
         ----------
         path : str or Path
-            File to write, such as ``outline.geojson``.
+            File with the suffix ``.geojson`` or ``.gpkg``. It may replace an outline that this
+            method has written, unless that has been edited since.
 
         Returns
         -------
         Path
-            The file, for ``gdiv run --outline`` or `gdiv.open_pair`.
+            The file, for ``gdiv stack --outline`` or `gdiv.open_stack`.
         """
-        self.to_frame().to_crs(4326).to_file(path, driver="GeoJSON")
-        return Path(path)
+        path = Path(path)
+        if not (driver := DRIVERS.get(path.suffix.lower())):
+            raise InputError(f"cannot write an outline as {path.name}; use .geojson or .gpkg")
+        outline = self.to_frame()
+        outline = outline.to_crs(4326) if driver == "GeoJSON" else outline
+        outline = outline.set_geometry(shapely.transform(outline.geometry, _rounded))
+        outline[MARK] = _sign(outline)
+        return write_result(path, partial(outline.to_file, driver=driver, layer=path.stem), _is_own)
+
+
+def _rounded(coordinates: Any) -> Any:
+    """Keep the digits that survive in any file: centimetres, if the unit is degrees."""
+    return coordinates.round(7)
+
+
+def _sign(outline: gpd.GeoDataFrame) -> str:
+    return f"gdiv {hash_parts(_rounded(outline.get_coordinates().to_numpy()).tobytes())[:8]}"
+
+
+def _is_own(path: Path) -> bool:
+    try:
+        layers, outline = gpd.list_layers(path), gpd.read_file(path, layer=0)
+    except RuntimeError:  # GDAL cannot read it
+        return False
+    is_alone = len(layers) == 1 and set(outline) == {MARK, "geometry"}
+    return is_alone and set(outline[MARK]) == {_sign(outline)}
 
 
 @expanding_home
@@ -69,7 +140,8 @@ def draw_outline(image: str | Path | xr.DataArray) -> OutlineDrawing:
     """Show an image in JupyterLab for drawing the outline of a glacier.
 
     Hold the mouse button for half a second to begin a polygon, click for each corner, and hold it
-    again to end the polygon. This works offline.
+    again to end the polygon. To delete one, click it and press Backspace. The browser keeps the
+    polygons of each image, so they survive a reload and a new call. This works offline.
 
     Parameters
     ----------
@@ -94,11 +166,10 @@ def draw_outline(image: str | Path | xr.DataArray) -> OutlineDrawing:
         outline
 
         outline.save("outline.geojson")
-        !gdiv run --scenes my-scenes --outline outline.geojson
+        !gdiv stack my-scenes --outline outline.geojson
     """
     require_installed("maps", "drawing an outline", "bokeh", "holoviews")
     import holoviews as hv
-    from holoviews.streams import PolyDraw
 
     scene: Any = image
     if not isinstance(image, xr.DataArray):
@@ -106,22 +177,6 @@ def draw_outline(image: str | Path | xr.DataArray) -> OutlineDrawing:
     if "band" in scene.dims:
         scene = scene.isel(band=0)
     if scene.rio.crs is None:
-        raise ValueError("the image has no CRS; write it with image.rio.write_crs(...)")
+        raise InputError("the image has no CRS; write it with image.rio.write_crs(...)")
     hv.extension("bokeh", logo=False, inline=True)  # inline: scripts are not loaded from the web
-    step = int(np.ceil(np.sqrt(scene.size / MAX_CELLS)))
-    shown = scene.isel(x=slice(None, None, step), y=slice(None, None, step))
-    black, white = np.nanpercentile(shown, STRETCH)
-    height = round(WIDTH * shown.sizes["y"] / shown.sizes["x"])
-    picture = hv.Image((shown.x.values, shown.y.values, shown.values), ["x", "y"]).opts(
-        cmap=GREY,
-        clim=(float(black), float(white)),
-        frame_width=WIDTH,
-        frame_height=height,
-        xaxis=None,
-        yaxis=None,
-        title=HOW_TO_DRAW,
-    )
-    polygons = hv.Path([]).opts(color=ORANGE, line_width=2)
-    stream = PolyDraw(source=polygons, show_vertices=True, vertex_style={"color": ORANGE})
-    polygons = polygons.opts(active_tools=["poly_draw"])
-    return OutlineDrawing(picture * polygons, stream, scene.rio.crs.to_wkt())
+    return OutlineDrawing(scene.transpose("y", "x"))

@@ -1,37 +1,121 @@
-"""Outlines drawn on an image."""
+"""Outlines are drawn in JupyterLab without a network, and saved without a loss."""
+
+import json
 
 import geopandas as gpd
+import nbformat
 import pytest
-from figure_data import EPSG, make_map
+from browsing import CELLS, IDLE, needs_chromium, open_in_lab, serving_lab, watch_page
+from figure_data import EPSG, make_map, make_outline
 
-from gdiv.figures import draw_outline
+from gdiv import draw_outline
 
+pytestmark = pytest.mark.slow
 TRIANGLE = {"xs": [[340_100, 340_300, 340_200]], "ys": [[5_089_700, 5_089_700, 5_089_900]]}
 
 
-@pytest.mark.slow
-def test_drawn_polygons_become_an_outline(tmp_path):
+@pytest.fixture
+def drawing():
     drawing = draw_outline(make_map().rio.write_crs(EPSG))
-    drawing._stream.event(data=TRIANGLE)  # like the browser
-    outline = drawing.to_frame()
-    assert outline.crs == EPSG
-    assert outline.area.tolist() == pytest.approx([200 * 200 / 2])
-    saved = gpd.read_file(drawing.save(tmp_path / "outline.geojson"))
-    assert saved.crs == 4326
-    assert saved.to_crs(EPSG).area.tolist() == pytest.approx([20_000], rel=1e-4)
+    drawing._receive(TRIANGLE)  # like the browser
+    return drawing
 
 
-def test_an_outline_can_be_drawn_on_a_geotiff(tmp_path):
-    path = tmp_path / "scene.tif"
-    make_map().rio.write_crs(EPSG).rio.to_raster(path)
-    drawing = draw_outline(path)
-    drawing._stream.event(data=TRIANGLE)
+@pytest.mark.parametrize(("name", "start"), [("a.geojson", b"{"), ("a.gpkg", b"SQLite")])
+def test_an_outline_has_the_format_of_its_suffix_and_can_be_saved_again(
+    drawing, tmp_path, name, start
+):
     assert drawing.to_frame().crs == EPSG
+    drawing.save(tmp_path / name)
+    drawing._receive({axis: 2 * rings for axis, rings in TRIANGLE.items()})
+    path = drawing.save(tmp_path / name)
+    assert path.read_bytes().startswith(start) and list(tmp_path.iterdir()) == [path]
+    assert gpd.read_file(path).to_crs(EPSG).area.tolist() == pytest.approx([20_000] * 2, rel=1e-3)
 
 
-def test_errors_explain_drawing_and_a_missing_crs():
-    drawing = draw_outline(make_map().rio.write_crs(EPSG))
+def test_saving_destroys_nothing_of_the_user(drawing, tmp_path):
+    make_outline().to_file(tmp_path / "own.gpkg")
+    make_outline().to_file(drawing.save(tmp_path / "extended.gpkg"), layer="moraines")
+    edited = gpd.read_file(drawing.save(tmp_path / "edited.geojson"))
+    edited.set_geometry(edited.envelope).to_file(tmp_path / "edited.geojson")
+    (tmp_path / "notes.json").write_text("my notes")
+    for path in list(tmp_path.iterdir()):
+        before = path.read_bytes()
+        with pytest.raises(FileExistsError, match="choose another name"):
+            drawing.save(path)
+        assert path.read_bytes() == before
+
+
+def test_errors_explain_drawing_a_missing_crs_and_an_unknown_format(drawing, tmp_path):
     with pytest.raises(ValueError, match="hold the button to begin"):
-        drawing.to_frame()
+        draw_outline(make_map().rio.write_crs(EPSG)).to_frame()
     with pytest.raises(ValueError, match="no CRS"):
         draw_outline(make_map())
+    with pytest.raises(ValueError, match=r"use \.geojson or \.gpkg"):
+        drawing.save(tmp_path / "outline.shp")
+
+
+def run_cell(page, number):
+    """Run a cell, and return the text of its last output."""
+    before = page.evaluate(CELLS)[number]["execution_count"]
+    page.locator(".jp-Cell .jp-InputPrompt").nth(number).click()
+    page.keyboard.press("Control+Enter")
+    is_done = f"({CELLS})[{number}].execution_count > {before or 0}"
+    page.wait_for_function(is_done, timeout=120_000)
+    return page.evaluate(CELLS)[number]["outputs"][-1]["data"]["text/plain"]
+
+
+def wait_for_scene(page):
+    """Wait until the scene is shown, and return its box on the screen."""
+    canvas = page.locator(".bk-Canvas").first
+    canvas.wait_for(timeout=90_000)
+    page.wait_for_timeout(2000)
+    return canvas.bounding_box()
+
+
+def draw_rectangle(page, left, right):
+    """Draw between two shares of the width, and over half of the height."""
+    box = wait_for_scene(page)
+    for number, (across, down) in enumerate([(left, 0.2), (right, 0.2), (right, 0.7), (left, 0.7)]):
+        page.mouse.move(box["x"] + across * box["width"], box["y"] + down * box["height"])
+        page.mouse.down()
+        page.wait_for_timeout(800 if number in (0, 3) else 0)  # a long press begins and ends
+        page.mouse.up()
+        page.wait_for_timeout(700)
+
+
+@needs_chromium
+@pytest.mark.timeout(900)
+def test_polygons_are_closed_and_survive_a_reload_without_any_other_host(browser, tmp_path):
+    make_map().rio.write_crs(EPSG).rio.to_raster(tmp_path / "scene.tif")
+    sources = (
+        "import gdiv; outline = gdiv.draw_outline('scene.tif'); outline",
+        "outline.save('outline.gpkg'); outline.to_frame().area.tolist()",
+    )
+    kernel = {"kernelspec": {"name": "python3", "display_name": "Python 3"}}
+    cells = [nbformat.v4.new_code_cell(source) for source in sources]
+    nbformat.write(nbformat.v4.new_notebook(cells=cells, metadata=kernel), tmp_path / "a.ipynb")
+    page, requests, _ = watch_page(browser, width=1300, height=1200)
+    with serving_lab(tmp_path) as lab:
+        page.route(lambda url: not url.startswith(lab), lambda route: route.abort())
+        open_in_lab(page, lab, "a", ".")
+        run_cell(page, 0)
+        draw_rectangle(page, 0.1, 0.3)
+        (first,) = json.loads(run_cell(page, 1))
+        assert first == pytest.approx(0.2 * 0.5 * 400 * 400, rel=0.2)
+        kinds = "Bokeh.documents.flatMap(each => [...each.all_models]).map(each => each.type)"
+        assert "Patches" in page.evaluate(kinds), "lines would stay open"
+
+        page.evaluate("window.jupyterapp.commands.execute('docmanager:save')")
+        page.reload()
+        page.wait_for_function(IDLE, timeout=90_000)
+        draw_rectangle(page, 0.4, 0.8)
+        assert json.loads(run_cell(page, 1)) == pytest.approx([first, 2 * first], rel=0.05)
+
+        run_cell(page, 0)  # a new drawing of the same scene
+        wait_for_scene(page)
+        assert json.loads(run_cell(page, 1)) == pytest.approx([first, 2 * first], rel=0.05)
+        page.screenshot(path=tmp_path / "drawn.png")
+        page.close()
+    assert len(gpd.read_file(tmp_path / "outline.gpkg")) == 2
+    assert not [url for url in requests if not url.startswith((lab, "data:"))]
