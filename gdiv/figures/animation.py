@@ -18,12 +18,11 @@ from gdiv.maps.field import Field, Points
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.contrast import read_weights
 from gdiv.raft.joint_costs import REMOVED, stationary_part
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import mask_passing_edges, sample_places, share_bare
 from gdiv.stack.drift import visible_ground
-from gdiv.stack.pairing import choose_pairs
+from gdiv.stack.pairing import at_most, choose_pairs
 from gdiv.stack.preparation import BLANK, MIN_SIDE
 from gdiv.stack.product import describe_problem
 from gdiv.stack.registration import find_registration
@@ -35,6 +34,8 @@ SHOWN = 144
 REGISTERED = 512
 #: Most scenes that are read, which bounds the memory.
 SCENES = 50
+#: Pairs per scene that register them; more do not sharpen the summers.
+PAIRS = 3
 #: Least bare ice of a scene that is averaged, as a share of that in the best scene of its summer.
 CLEAR = 0.7
 #: Distance between the rings, and their radius, pixels.
@@ -46,7 +47,7 @@ GAIN = 48
 def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None:
     """Average each summer where the speed most exceeds its error; the stack may be thinned.
 
-    None if the stack follows no trusted ice through a year.
+    The first band of the cube is shown. None if the stack follows no trusted ice through a year.
     """
     trusted = is_trusted(stack["flags"])
     if stack.attrs.get("verdict") or stack.attrs.get("travel_years") != 1 or not trusted.any():
@@ -60,13 +61,11 @@ def clearest_summers(cube: xr.Dataset, stack: xr.Dataset) -> xr.DataArray | None
     row, column = np.unravel_index(nearby.argmax(), trusted.shape)
     centre = {"y": float(stack.y[row]), "x": float(stack.x[column])}
 
-    # 2. Read the solved scenes around it, in the band that counted most.
+    # 2. Read the solved scenes around it.
     dates = np.datetime_as_string(cube.time.values, "D")
     solved = np.flatnonzero(np.isin(dates, stack.attrs["scene_dates"].split()))
     chosen = solved[np.unique(np.linspace(0, len(solved) - 1, SCENES, dtype=int))]
     part = standardise_cube(_around(cube.isel(scene=chosen), centre, REGISTERED), None, MIN_SIDE)
-    weights = read_weights(stack.attrs["bands"])
-    part = part.isel(band=[np.argmax([weights.get(str(name), 0) for name in part.band.values])])
     moves = stack.v.copy(data=speed > 2 * error).sel(y=part.y, x=part.x, method="nearest")
 
     summers = _average_summers(part, moves.values)
@@ -90,7 +89,9 @@ def _average_summers(cube: xr.Dataset, moves: Mask) -> xr.Dataset | None:
     scenes.images[has_data & np.isnan(images) & scenes.seen] = BLANK
 
     # 2. Register, as the stack first does.
-    scenes = find_registration(scenes, pairs, visible_ground(scenes)).apply(scenes)
+    scenes = find_registration(
+        scenes, at_most(pairs, PAIRS * len(images)), visible_ground(scenes)
+    ).apply(scenes)
 
     # 3. Average. Shading stays in place, and would hide the texture that moves.
     dates = pd.DatetimeIndex(cube.time.values)

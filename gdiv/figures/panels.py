@@ -128,7 +128,8 @@ def draw_image(
         grey = Normalize(*np.nanpercentile(background, STRETCH))
         axis.imshow(background, GREY, grey, alpha=BACKGROUND_OPACITY, **place)
     norm = norm or Normalize(*np.nanpercentile(values, STRETCH))
-    picture = axis.imshow(values, colours, norm, interpolation="nearest", **place)
+    place |= {"interpolation": "nearest", "interpolation_stage": "data"}
+    picture = axis.imshow(values, colours, norm, **place)
     axis.set_title(title, **TITLE)
     axis.set(xticks=[], yticks=[], autoscale_on=False)
     return picture

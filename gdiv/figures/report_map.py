@@ -34,6 +34,7 @@ LEVELS = 255
 NODES = 17
 #: Maps of change: their labels and units.
 CHANGES = {"v_trend": ("Trend", "m/yr per year"), "v_seasonal": ("Summer − winter", "m/yr")}
+OF_CHANGE = "The error of a year is that of change, without the part that all years share."
 
 
 class Reading(NamedTuple):
@@ -96,7 +97,7 @@ def collect_map(
         "cells": ice.shape[::-1],
         "ice": to_base64(np.packbits(ice).tobytes()),
         "readings": [_encode_reading(each, ice) for each in (*speeds, *others)],
-        "yearError": "1 sigma of the change" if of_change else "1 sigma",
+        "yearError": OF_CHANGE if of_change else "",
         "views": views if np.isfinite(speeds[0].values).any() else [],
         "arrows": _encode(arrows[ice], "u1"),
         "doubts": [(FLAGS[name], label) for name, label in DOUBTS.items()],

@@ -234,9 +234,8 @@ def _describe_flags(field: Field) -> list[str]:
     if STILL_KEY in field.dataset.attrs:
         sentences.append("The limit of the speed is that of the ice whose texture stayed in place.")
     elif field.trusted.any():
-        sentences.append(
-            f"Mean speeds are of the {trusted:.0f} % of the ice that has a vector without a flag."
-        )
+        ice = "has no such flag" if reasons else "has a vector; none was flagged"
+        sentences.append(f"Mean speeds are of the {trusted:.0f} % of the ice that {ice}.")
     else:
         sentences.append("No vector is without a flag.")
     return sentences

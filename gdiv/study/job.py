@@ -25,6 +25,7 @@ from gdiv.maps.summaries import summarise_headline
 from gdiv.maps.tiled import list_tiles
 from gdiv.maps.years import ANNUAL
 from gdiv.pixels.arrays import Mask
+from gdiv.pixels.contrast import read_weights
 from gdiv.pixels.windows import whole_of
 from gdiv.stack.checkpoints import CHECKPOINTS, remove_blocks
 from gdiv.stack.covers import share_bare
@@ -130,7 +131,12 @@ def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Contex
 
 
 def with_images(context: Context, cube: xr.Dataset, solved: Solved) -> Context:
-    """Add what a report shows of the scenes: one below its maps, and the summers that move."""
+    """Add what a report shows of the scenes: one below its maps, and the summers that move.
+
+    Both are of the band that counted most.
+    """
+    weights = read_weights(solved.shown.attrs["bands"])
+    cube = cube.isel(band=[np.argmax([weights.get(str(name), 0) for name in cube.band.values])])
     context = with_background(context, cube, solved.step)
     return replace(context, summers=clearest_summers(cube, solved.shown))
 

@@ -33,7 +33,7 @@ function drawSeries(panel, cell) {
   const toY = (v) => CHART.bottom - (Math.max(v, 0) / highest) * (CHART.bottom - CHART.top);
 
   const chart = append(panel, "svg", "", { viewBox: `0 0 ${CHART.width} ${CHART.height}` });
-  append(chart, "text", `speed in m/yr; years have ${data.yearError}`, { y: 10 });
+  append(chart, "text", "speed in m/yr", { y: 10 });
   for (let tick = 0; tick <= highest; tick += roundStep(highest / 2)) {
     const y = toY(tick);
     append(chart, "path", "", { d: `M${CHART.left} ${y}H${CHART.width}`, stroke: "var(--rule)" });
@@ -69,6 +69,7 @@ function showPoint(cell) {
     const value = append(row, "td", format(found, reading.unit));
     if (!isNaN(found.value)) append(value, "div", found.doubts.join("; "), { class: "doubt" });
   }
+  if (YEARS.length) append(panel, "p", data.yearError, { class: "muted" });
   drawSeries(panel, cell);
 }
 
@@ -78,7 +79,8 @@ function showReadout(reading, cell, [x, y]) {
   const { clientWidth: width, clientHeight: height } = byId("map");
   readout.hidden = !(numbers[cell] >= 0 && x >= 0 && x <= width && y >= 0 && y <= height);
   const found = lookUp(reading, cell);
-  readout.textContent = format(found, reading.unit) + (found.doubts.length ? ", in doubt" : "");
+  const isDoubted = found.doubts.length && !isNaN(found.value);
+  readout.textContent = format(found, reading.unit) + (isDoubted ? ", in doubt" : "");
   const left = Math.min(Math.max(x - readout.offsetWidth / 2, 0), width - readout.offsetWidth);
   const above = y - READOUT_GAP - readout.offsetHeight;
   const isCut = above < 0 || above + byId("map").getBoundingClientRect().top < 0;

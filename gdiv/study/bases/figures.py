@@ -23,6 +23,7 @@ from gdiv.study.stored.workspace import EMBEDDED_PAGE
 SAMPLED_SIDE = 300
 #: Fraction of the ice that the colour scale covers at least; the joint labels have few outliers.
 FAST_QUANTILE = 0.995
+WRAPPING_TABS = ".bk-headers-wrapper { flex-wrap: wrap !important; }"
 #: Frame of a page in a notebook. JupyterLab shows its text instead if the notebook is not trusted.
 FRAME = (
     '<iframe title="{title}" style="width: 100%; height: 720px; border: 0" srcdoc="{page}">To see '
@@ -55,7 +56,9 @@ class StudyFigures(StudyClaims):
             if not figure.get_suptitle():  # figures of other subjects have their own title
                 name_of_twin = f"Synthetic {escape_figure(self.glacier.label)}"
                 title = f"{name_of_twin} (rendered by gdiv, not satellite imagery)"
-                figure.suptitle(title, x=0.01, ha="left", fontsize=9)
+                # Fixed margins have no room for it, but the saved box grows.
+                above = {} if figure.get_layout_engine() else {"y": 1, "va": "bottom"}
+                figure.suptitle(title, x=0.01, ha="left", fontsize=9, **above)
         options: dict[str, dict[str, Any]] = {
             "png": {"dpi": 150, "metadata": metadata},
             "svg": {"metadata": metadata | {"Date": None}},
@@ -113,7 +116,9 @@ class StudyFigures(StudyClaims):
         title = f"Interactive map: {self.subject}"
         notice = html.escape(NOTICE) if self.synthetic else ""
         heading = Div(text=f"<b>{html.escape(title)}</b><br>{notice}", disable_math=True)
-        page = file_html(column(heading, hv.render(view, backend="bokeh")), INLINE, title)
+        maps = hv.render(view, backend="bokeh")
+        maps.update(stylesheets=[WRAPPING_TABS], sizing_mode="stretch_width")
+        page = file_html(column(heading, maps, sizing_mode="stretch_width"), INLINE, title)
         # Panel, which hvPlot imports, adds a script of its server that the map does not need.
         page = re.sub(r'<script src="static/.*?</script>', "", page, flags=re.DOTALL)
         name = Path(name).as_posix()

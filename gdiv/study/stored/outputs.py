@@ -45,8 +45,8 @@ def save_velocity(
     """Write a product with its summary and its maps; `further` may have tables for CSV files."""
     from gdiv.figures.style import as_png  # loads Matplotlib
 
-    def drawing(plot: Callable[..., Any]) -> Content:
-        return lambda path: path.write_bytes(as_png(plot(image=context.image), velocity))
+    def drawing(plot: Callable[..., Any], **options: Any) -> Content:
+        return lambda path: path.write_bytes(as_png(plot(**options), velocity))
 
     marks = _marks(velocity)
     summary = summary | marks | {FORMAT_KEY: str(FORMAT)}
@@ -59,7 +59,7 @@ def save_velocity(
         files[name] = each
     files["errors.png"] = drawing(velocity.gdiv.plot)
     if not is_stack(velocity):  # a stack shares its map with its report
-        files[MAP] = drawing(velocity.gdiv.plot_map)
+        files[MAP] = drawing(velocity.gdiv.plot_map, image=context.image)
     if not identifier:
         dates = (velocity.attrs[name][:10] for name in ("date_start", "date_end"))
         identifier = escape_file_name(" ".join([velocity.attrs["matcher"], *dates]))

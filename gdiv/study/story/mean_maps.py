@@ -87,7 +87,7 @@ def open_layers(
         maps["truth"] = true_mosaic(maps[JOINT[1]], truth)[["vx", "vy"]]
 
     step = int(np.ceil(np.sqrt(masks.glacier.size / MAX_CELLS)))
-    ice = masks.glacier.thin(step).reset_coords(drop=True)
+    ice = masks.glacier.thin(step).reset_coords(drop=True).drop_attrs()
     scene = np.nan_to_num(study.background()[::step, ::step]).clip(0) ** 0.5
     grey = ice.copy(data=(255 * scene / max(scene.max(), 1e-6)).astype(np.uint8))
     layers = {}
