@@ -6,19 +6,24 @@ The means are therefore matched with it and without it, and the images weight bo
 """
 
 from collections.abc import Callable
+from dataclasses import replace
 from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
 import xarray as xr
 
+from gdiv.figures.animation import BLANK
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.pixels.cells import WINDOW
 from gdiv.pixels.contrast import Neighbourhoods
 from gdiv.pixels.matching import warp_back
 from gdiv.scenes.own_cube import restore_order, standardise_cube
-from gdiv.stack.preparation import register_scenes
+from gdiv.stack.drift import visible_ground
+from gdiv.stack.pairing import choose_pairs
+from gdiv.stack.preparation import Problem, prepare_block, to_contrast
 from gdiv.stack.product import describe_problem
+from gdiv.stack.registration import find_registration
 from gdiv.stack.scenes import Scenes
 
 __all__ = ["Peer", "match_summers"]
@@ -49,7 +54,7 @@ def match_summers(match: Peer, cube: xr.Dataset) -> xr.Dataset:
     cube = standardise_cube(cube)
     ice = cube.glacier.values
     stable = cube.stable.values if "stable" in cube else np.zeros_like(ice)
-    scenes = register_scenes(describe_problem(cube), cube.reflectance.values, ice, stable)
+    scenes = _register_scenes(describe_problem(cube), cube.reflectance.values, ice, stable)
     summers = [_average_summer(scenes, season, ice) for season in np.unique(scenes.seasons)]
     summers = [summer for summer in summers if np.isfinite(summer.contrast).any()]
 
@@ -108,3 +113,24 @@ def _correlate(first: Image, second: Image, around: Neighbourhoods) -> Image:
     """Correlate two contrasts around each pixel; zero is no data."""
     variances = around.mean(first**2) * around.mean(second**2)
     return around.to_pixels(around.mean(first * second) / np.sqrt(variances + FLOOR**2))
+
+
+def _register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Scenes | None:
+    """Register images (scenes, bands, H, W) in their pixels, without solving their motion.
+
+    This is the stack's first registration, for other matchers; None without a pair.
+    """
+    if not (prepared := prepare_block(problem, bands, ice, stable)):
+        return None
+    finest = prepared.plans[-1]._replace(factor=1)
+    scenes = to_contrast(prepared.given, prepared.pairs, finest, problem.settings)
+    shown, seen = np.flatnonzero(prepared.shown), scenes.images.any(0)
+    for number, contrast, image in zip(shown, scenes.images, prepared.given.images, strict=True):
+        contrast[seen & np.isnan(image) & np.isfinite(bands[number]).all(0)] = BLANK
+    registration = find_registration(scenes, choose_pairs(scenes.years), visible_ground(scenes))
+
+    images = np.zeros((len(bands), *ice.shape), np.float32)
+    images[shown] = registration.apply(scenes).images
+    return replace(
+        scenes, images=images, years=problem.years, seasons=problem.seasons, orbits=problem.views
+    )

@@ -21,6 +21,13 @@ from gdiv.study.stored.results import RESULTS, find_result
 
 NOTEBOOKS = sorted((ROOT / "notebooks").glob("*.ipynb"))
 DESCRIBED = load_catalog().glaciers["mer-de-glace"]
+#: Position of the first stake of the interactive map on the screen.
+FIRST_STAKE = """(() => {
+    const plot = [...Bokeh.index.all_views()].find(view => view.model.type == "Figure")
+    const {x, y} = plot.model.renderers.at(-1).data_source.data
+    const {left, top} = plot.el.getBoundingClientRect()
+    return [left + plot.frame.x_scale.compute(x[0]), top + plot.frame.y_scale.compute(y[0])]
+})()"""
 PARAMETERS = ["glacier", "profile", "source", "workspace"]
 
 
@@ -171,36 +178,26 @@ def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(t
 
 
 @needs_chromium
-def test_the_map_has_one_tab_per_method_and_one_scale_for_maps_and_stakes(smoke, browser):
-    page, _, errors = watch_page(browser, width=1300, height=1000)
+def test_the_map_has_all_methods_with_one_zoom_and_both_speeds_of_a_stake(smoke, browser):
+    page, requests, errors = watch_page(browser, width=1300, height=1000)
     page.goto((smoke / "products" / "stack" / "map.html").as_uri())
     page.locator(".bk-tab").first.wait_for()
-    recipes = ["RAFT, joint", "RAFT, paper's method", "Horn-Schunck, paper's method"]
-    assert page.locator(".bk-tab").all_inner_texts() == ["Stack", *recipes, "truth"]
-    scales = page.evaluate(
-        """[...Bokeh.documents[0].all_models].filter(each => each.palette?.[0] == "#440154")
-        .map(each => `${each.low} ${each.high}`)"""
-    )
-    assert len(scales) == 10
-    assert len(set(scales)) == 1
-    assert not errors
-    page.close()
+    layers = ("speed", "error", "flagged")
+    assessed = [f"{method}: {name}" for method in ("Stack", "RAFT, joint") for name in layers]
+    others = ["RAFT, paper's method", "Horn-Schunck, paper's method", "truth"]
+    assert page.locator(".bk-tab").all_inner_texts() == assessed + [f"{m}: speed" for m in others]
+    models = "[...Bokeh.documents[0].all_models]"
+    viridis = f"{models}.filter(each => each.palette?.[0] == '#440154')"
+    scales = page.evaluate(f"{viridis}.map(each => each.high)")
+    assert len(scales) == 10 and len(set(scales)) == 1
+    figures = f"{models}.filter(each => each.x_range)"
+    assert len(set(page.evaluate(f"{figures}.map(each => each.x_range.id)"))) == 1
 
-
-@needs_chromium
-@pytest.mark.parametrize(("tab", "is_assessed"), [("Stack", True), ("RAFT, paper's method", False)])
-def test_only_maps_with_errors_and_flags_show_them_under_the_pointer(
-    smoke, browser, tab, is_assessed
-):
-    page, _, errors = watch_page(browser, width=1300, height=900)
-    page.goto((smoke / "products" / "stack" / "map.html").as_uri())
-    page.locator(".bk-tab").get_by_text(tab, exact=True).click()
-    page.mouse.move(250, 480, steps=20)  # onto the ice
+    page.mouse.move(*page.evaluate(FIRST_STAKE), steps=10)
     labels = page.locator(".bk-tooltip-row-label")
-    labels.first.wait_for()
-    names = {text.split()[0] for text in labels.all_inner_texts()}
-    assert names == {"speed", "east", "north", *(("error", "flagged") if is_assessed else ())}
-    assert not errors
+    labels.get_by_text("mapped").first.wait_for()
+    assert labels.get_by_text("surveyed").count()
+    assert not errors and len(requests) == 1
     page.close()
 
 
@@ -326,7 +323,7 @@ def hover_over_map(page):
     canvas.scroll_into_view_if_needed(timeout=90_000)
     box = canvas.bounding_box()
     canvas.hover(position={"x": 0.45 * box["width"], "y": 0.5 * box["height"]}, force=True)
-    frame.locator(".bk-tooltip-row-label").get_by_text("speed (m/yr)").first.wait_for()
+    frame.locator(".bk-tooltip-row-label").get_by_text("speed").first.wait_for()
 
 
 @needs_chromium

@@ -23,7 +23,7 @@ from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import mask_passing_edges, sample_places, share_bare
 from gdiv.stack.drift import visible_ground
 from gdiv.stack.pairing import at_most, choose_pairs
-from gdiv.stack.preparation import BLANK, MIN_SIDE
+from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import describe_problem
 from gdiv.stack.registration import find_registration
 from gdiv.stack.scenes import Brightness, prepare_scenes
@@ -38,6 +38,8 @@ SCENES = 50
 PAIRS = 3
 #: Least bare ice of a scene that is averaged, as a share of that in the best scene of its summer.
 CLEAR = 0.7
+#: Contrast of a masked edge. Zero would be no data, and leave a hole in a summer of few scenes.
+BLANK = 1e-6
 #: Distance between the rings, and their radius, pixels.
 RING_STEP, RING_RADIUS = 16, 3.5
 #: Grey levels per standard deviation of the texture.

@@ -72,7 +72,9 @@ class OutlineDrawing:
         self._stream.add_subscriber(self._receive)
         view = (picture * polygons).opts(title=HOW_TO_DRAW.replace(", hold", ",\nhold"))
         data, metadata = view._repr_mimebundle_(include, exclude)
-        return data | {"text/html": REMOTE_STYLE.sub("data:text/css,", data["text/html"])}, metadata
+        if "text/html" in data:
+            data["text/html"] = REMOTE_STYLE.sub("data:text/css,", data["text/html"])
+        return data, metadata
 
     def _keep_in_browser(self, plot: Any, _: Any) -> None:
         from bokeh.models import CustomJS

@@ -1,6 +1,5 @@
 """All that comes before matching."""
 
-from dataclasses import replace
 from typing import NamedTuple
 
 import numpy as np
@@ -9,7 +8,6 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, whole_factor, without_blocks
 from gdiv.stack.covers import find_clear, mask_passing_edges, sample_places
-from gdiv.stack.drift import visible_ground
 from gdiv.stack.lakes import find_lost_ice
 from gdiv.stack.neighbours import find_neighbours
 from gdiv.stack.pairing import (
@@ -18,14 +16,11 @@ from gdiv.stack.pairing import (
     split_by_terrain,
 )
 from gdiv.stack.reach import Plan, plan_searches
-from gdiv.stack.registration import find_registration
 from gdiv.stack.scenes import Brightness, Integers, Scenes, prepare_scenes
 from gdiv.stack.settings import Settings
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16
-#: Contrast of a masked edge. Zero would be no data, and leave a hole in a summer of few scenes.
-BLANK = 1e-6
 
 
 class Problem(NamedTuple):
@@ -103,24 +98,3 @@ def _smooth_enlarged(images: Image) -> int:
         if factor > 1:
             image[:] = without_blocks(image, factor)
     return whole_factor(float(np.median(factors)))
-
-
-def register_scenes(problem: Problem, bands: Image, ice: Mask, stable: Mask) -> Scenes | None:
-    """Register images (scenes, bands, H, W) in their pixels, without solving their motion.
-
-    This is the stack's first registration, for pictures and other matchers; None without a pair.
-    """
-    if not (prepared := prepare_block(problem, bands, ice, stable)):
-        return None
-    finest = prepared.plans[-1]._replace(factor=1)
-    scenes = to_contrast(prepared.given, prepared.pairs, finest, problem.settings)
-    shown, seen = np.flatnonzero(prepared.shown), scenes.images.any(0)
-    for number, contrast, image in zip(shown, scenes.images, prepared.given.images, strict=True):
-        contrast[seen & np.isnan(image) & np.isfinite(bands[number]).all(0)] = BLANK
-    registration = find_registration(scenes, choose_pairs(scenes.years), visible_ground(scenes))
-
-    images = np.zeros((len(bands), *ice.shape), np.float32)
-    images[shown] = registration.apply(scenes).images
-    return replace(
-        scenes, images=images, years=problem.years, seasons=problem.seasons, orbits=problem.views
-    )

@@ -14,6 +14,10 @@ from gdiv.maps.field import Field
 from gdiv.maps.years import list_year_maps
 
 pytestmark = pytest.mark.slow
+#: Headings that are in another column than what follows them.
+STRANDED = """[...document.querySelectorAll("main :is(h2, h3)")].filter(
+    (each) => each.nextElementSibling.getClientRects()[0].left > each.getBoundingClientRect().right
+).map((each) => each.textContent)"""
 
 
 @pytest.fixture(scope="module")
@@ -55,13 +59,42 @@ def test_only_a_part_of_a_large_cube_is_read(solved, monkeypatch):
     assert read <= {0, 1}
 
 
-@needs_chromium
-def test_the_summers_play_and_can_be_stopped(solved, browser, tmp_path):
+@pytest.fixture
+def page_of_summers(solved, browser, tmp_path):
     stack, summers = solved
     path = write_report(Contents(stack, Context(summers=summers)), tmp_path / "report.html")
     page, requests, errors = watch_page(browser, width=390, height=800)
     page.goto(path.as_uri())
+    yield page
+    assert [url for url in requests if not url.startswith("data:")] == [path.as_uri()]
+    assert not errors
+    page.close()
+
+
+@needs_chromium
+def test_the_first_click_plays_the_summers_and_a_year_stops_them(page_of_summers):
+    page = page_of_summers
     frames = page.locator("#motion svg")
+    page.wait_for_timeout(800)
+    assert [each.is_visible() for each in frames.all()] == [True, False, False]
+    page.get_by_role("button", name="Play").click()
+    frames.last.wait_for(timeout=5000)
+    assert page.locator("#motion button").first.inner_text() == "Pause"
     page.locator("#motion button", has_text="2021").click()
+    page.wait_for_timeout(800)
     assert [each.is_visible() for each in frames.all()] == [False, True, False]
-    assert requests == [path.as_uri()] and not errors
+
+
+@needs_chromium
+def test_in_print_all_summers_appear_without_buttons_and_headings_stay_with_their_text(
+    page_of_summers,
+):
+    page = page_of_summers
+    page.set_viewport_size({"width": 680, "height": 900})
+    page.emulate_media(media="print")
+    assert all(each.is_visible() for each in page.locator("#motion svg").all())
+    assert not any(each.is_visible() for each in page.locator("button, input").all())
+    # Columns break like pages, and unlike those they can be measured.
+    for height in range(850, 1050, 20):
+        page.add_style_tag(content=f"body {{ columns: 1; column-fill: auto; height: {height}px }}")
+        assert page.evaluate(STRANDED) == []

@@ -91,6 +91,7 @@ def test_polygons_are_closed_and_survive_a_reload_without_any_other_host(browser
     sources = (
         "import gdiv; outline = gdiv.draw_outline('scene.tif'); outline",
         "outline.save('outline.gpkg'); outline.to_frame().area.tolist()",
+        "outline",
     )
     kernel = {"kernelspec": {"name": "python3", "display_name": "Python 3"}}
     cells = [nbformat.v4.new_code_cell(source) for source in sources]
@@ -115,7 +116,19 @@ def test_polygons_are_closed_and_survive_a_reload_without_any_other_host(browser
         run_cell(page, 0)  # a new drawing of the same scene
         wait_for_scene(page)
         assert json.loads(run_cell(page, 1)) == pytest.approx([first, 2 * first], rel=0.05)
+        box = wait_for_scene(page)
+        page.mouse.click(box["x"] + 0.2 * box["width"], box["y"] + 0.4 * box["height"])
+        page.wait_for_timeout(700)
+        page.keyboard.press("Backspace")
+        page.wait_for_timeout(700)
+        assert json.loads(run_cell(page, 1)) == pytest.approx([2 * first], rel=0.05)
+
+        page.evaluate("localStorage.clear()")  # the kernel has them too
+        run_cell(page, 2)
+        page.locator(".jp-Cell").nth(2).locator(".bk-Canvas").wait_for()
+        sources = "[...Bokeh.documents.at(-1).all_models].filter(each => each.data?.xs)"
+        assert page.evaluate(f"{sources}.map(each => each.data.xs.length)") == [1]
         page.screenshot(path=tmp_path / "drawn.png")
         page.close()
-    assert len(gpd.read_file(tmp_path / "outline.gpkg")) == 2
+    assert len(gpd.read_file(tmp_path / "outline.gpkg")) == 1
     assert not [url for url in requests if not url.startswith((lab, "data:"))]

@@ -82,6 +82,20 @@ def test_the_map_answers_clicks_without_a_network(folder, browser, width):
 
 
 @needs_chromium
+def test_on_a_phone_the_speed_of_a_tapped_point_is_on_the_screen(folder, browser):
+    page = browser.new_page(viewport={"width": 360, "height": 640}, has_touch=True, is_mobile=True)
+    page.goto((folder / "report.html").as_uri())
+    page.evaluate("document.getElementById('map').scrollIntoView({block: 'end'})")
+    box = page.locator("#map").bounding_box()
+    page.touchscreen.tap(box["x"] + box["width"] - 5, box["y"] + box["height"] / 2 - 25)
+    readout = page.locator("#readout")
+    assert readout.inner_text() == "55.0 ± 2.0 m/yr"
+    shown = readout.bounding_box()
+    assert 0 <= shown["x"] <= 360 - shown["width"] and 0 <= shown["y"] <= 640 - shown["height"]
+    page.close()
+
+
+@needs_chromium
 def test_without_scripts_the_page_has_its_words_and_still_pictures(folder, browser):
     page = browser.new_page(java_script_enabled=False)
     page.goto((folder / "report.html").as_uri())
@@ -108,6 +122,15 @@ def test_a_pair_warns_of_its_bias_and_claims_no_cross_validation(tmp_path):
     text = pair.gdiv.to_report(tmp_path / "report.html").read_text(encoding="utf-8")
     assert "one pair of images, which can read too slow" in text
     assert "none to hold out" in text and "Cross-validation" not in text
+
+
+def test_a_report_replaces_only_another_report(tmp_path):
+    path = make_channel().gdiv.to_report(tmp_path / "report.html")
+    make_channel().gdiv.to_report(path)
+    path.write_text("<h1>My thesis</h1>")
+    with pytest.raises(FileExistsError):
+        make_channel().gdiv.to_report(path)
+    assert path.read_text() == "<h1>My thesis</h1>"
 
 
 def test_a_large_noisy_stack_stays_below_ten_megabytes(tmp_path):

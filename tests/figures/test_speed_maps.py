@@ -1,8 +1,12 @@
 """Maps of one velocity."""
 
+import geopandas as gpd
+import matplotlib.pyplot as plt
+import numpy as np
+import pandas as pd
 import pytest
-from figure_data import make_velocity, titles_of
-from known_flow import make_channel, with_years
+from figure_data import legend_of, make_velocity, titles_of
+from known_flow import line, make_channel, point, with_years
 
 from gdiv.figures import plot_speed_map, plot_trend, plot_velocity
 
@@ -72,3 +76,34 @@ def test_the_trend_is_mapped_on_the_ice_and_hatched_within_its_error():
     assert hatched.contains_point((679.1e3, 5099.9e3)), "filled by the prior"
     with pytest.raises(ValueError, match="no trend"):
         plot_trend(stack.drop_vars("v_trend"))
+
+
+def test_a_map_is_drawn_into_given_axes_with_stakes_and_gates_of_any_crs(tmp_path):
+    velocity = make_channel()
+    velocity["flags"][:, :20] |= 1024
+    points = [point(100, 50), point(9000, 0)]
+    stakes = gpd.GeoDataFrame({"name": ["$A$", "elsewhere"]}, geometry=points, crs=32632)
+    gate = gpd.GeoDataFrame({"name": ["snout"]}, geometry=[line((0, -300), (0, 300))], crs=32632)
+    gate.to_crs(2056).to_file(tmp_path / "gate.gpkg")
+    figure, (axis, other) = plt.subplots(1, 2, figsize=(8, 3))
+    shapes = {"stakes": stakes.to_crs(4326), "gates": tmp_path / "gate.gpkg"}
+    assert velocity.gdiv.plot_map(ax=axis, **shapes) is figure
+
+    assert axis.collections[-1].get_offsets().tolist() == [pytest.approx(points[0].coords[0])]
+    np.testing.assert_allclose(axis.lines[0].get_xydata(), gate.get_coordinates(), atol=0.01)
+    assert [text.get_text() for text in axis.texts] == [r"\$A\$", "snout"]
+    assert axis.get_xlim() == (679_000, 681_000), "the user can draw more in the CRS of the map"
+    assert "filled" in legend_of(axis)[0] and "synthetic" in axis.get_title("left")
+    assert not (other.has_data() or figure.legends or figure.get_suptitle())
+    assert figure.get_size_inches().tolist() == [8, 3] and plt.get_fignums() == [figure.number]
+
+
+def test_stakes_may_be_a_table_of_surveys_but_must_lie_on_the_map(tmp_path):
+    x, y = point(100, 50).coords[0]
+    table = pd.DataFrame({"name": "A", "x": x, "y": y, "crs": 32632, "year": [2021, 2022]})
+    table.assign(speed=40).to_csv(tmp_path / "stakes.csv", index=False)
+    for stakes in (table.assign(speed=40), str(tmp_path / "stakes.csv")):
+        axis = make_channel().gdiv.plot_map(stakes=stakes).axes[0]
+        assert axis.collections[-1].get_offsets().tolist() == [pytest.approx([x, y])]
+    with pytest.raises(ValueError, match="no stake lies on the map; check its CRS"):
+        make_channel().gdiv.plot_map(stakes=point(9000, 0))
