@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
+    from gdiv.checks.places import Where
     from gdiv.maps.shapes import Places
     from gdiv.maps.thickness import Thickness
 
@@ -232,28 +233,53 @@ class GdivAccessor:
 
         return reproject_velocity(self._require("vx", "vy"), crs, resolution)
 
-    def mean_speed(self, length: float | None = None) -> tuple[float, float]:
-        """Compute the mean speed of an area and its uncertainty, in m/yr.
+    @expanding_home
+    def series(
+        self,
+        where: Where | None = None,
+        *,
+        thickness: Thickness | None = None,
+        thickness_error: Thickness = 0.0,
+        depth_factor: float | None = None,
+    ) -> pd.DataFrame:
+        """Tabulate each year at points, in polygons and at gates, and test for a change.
 
         Parameters
         ----------
-        length : float, optional
-            Correlation length of the errors in metres; a stack states it.
+        where : path, geopandas.GeoDataFrame, shapely.Geometry or tuple, optional
+            Points, polygons and lines in any CRS, also mixed; a table of points; one shape in the
+            coordinates of the map; ``(longitude, latitude)``; or a list of these. By default all
+            ice.
+        thickness, thickness_error, depth_factor : optional
+            As for `flux`. With a thickness, a gate has its flux; else the mean speed across it.
 
         Returns
         -------
-        tuple of two floats
-            Mean speed and its standard error (one sigma), over pixels that are not NaN. Both are
-            NaN, with a warning, if there is no such pixel. Unlike `area_means`, they include the
-            ground beside the ice.
-        """
-        from gdiv.maps.standard_errors import mean_speed
+        pandas.DataFrame
+            One row per feature and year, with ``start`` and ``end``. ``value`` is the ``quantity``
+            in its ``unit``, and ``error`` its whole error (1 sigma). Compare years by
+            ``change_error``, which leaves out what they share. ``doubted`` is the fraction of the
+            feature's ice without a trusted vector, and ``reason`` explains NaN. The rows of a
+            feature share its ``trend`` per year with ``trend_error``; whether a change is
+            ``significant``; if not, the largest one that could go ``unseen`` from the first year to
+            the last; and the ``change`` in words.
 
-        return mean_speed(self._require_map("v", "v_error"), length)
+        Examples
+        --------
+        >>> table = velocity.gdiv.series((8.387, 46.589))  # doctest: +SKIP
+        >>> figure = gdiv.figures.plot_series(table)  # doctest: +SKIP
+        """
+        from gdiv.checks.places import read_where
+        from gdiv.maps.gates import Column
+        from gdiv.maps.series import compute_series
+
+        velocity = self._require("vx", "vy")
+        column = None if thickness is None else Column(thickness, thickness_error, depth_factor)
+        return compute_series(velocity, read_where(where, velocity), column)
 
     @expanding_home
     def area_means(self, areas: Places | None = None, length: float | None = None) -> pd.DataFrame:
-        """Average the velocity over the ice within polygons, with errors.
+        """Average the velocity over the trusted ice within polygons, with errors.
 
         Parameters
         ----------
@@ -268,8 +294,9 @@ class GdivAccessor:
         pandas.DataFrame
             One row per area and period: ``v``, ``vx``, ``vy`` and their errors (1 sigma, m/yr), the
             ``area`` of the ice (km²), the fraction of it that is ``covered`` by vectors, and the
-            fraction of these that is ``doubted``. Noise raises ``v`` where the ice hardly moves.
-            ``hidden`` is the fraction that is filled from other periods; ``reason`` explains NaN.
+            fraction of these that is ``doubted`` and left out. Noise raises ``v`` where the ice
+            hardly moves. ``hidden`` is the fraction that is filled from other periods; ``reason``
+            explains NaN. Years also have ``v_change_error``.
         """
         from gdiv.maps.areas import average_areas
 
@@ -344,7 +371,7 @@ class GdivAccessor:
         gates: Places,
         thickness: Thickness,
         thickness_error: Thickness = 0.0,
-        depth_factor: float = 1.0,
+        depth_factor: float | None = None,
     ) -> pd.DataFrame:
         """Compute the flux of ice through gates, with errors.
 
@@ -356,13 +383,15 @@ class GdivAccessor:
             Metres: one number, or a raster on any grid. By default the thickness counts as exact.
         depth_factor : float, optional
             Mean speed of a column over that of its surface: 1 for sliding alone, 0.8 without any.
+            By default it is unknown, 0.9 ± 0.1; a number counts as exact.
 
         Returns
         -------
         pandas.DataFrame
             One row per gate and period. ``flux`` (m³/yr) is positive from left to right, looking
-            along the gate; ``flux_error`` (1 sigma) has the parts ``error_from_velocity`` and
-            ``error_from_thickness``. Also the ``width`` of the ice (m), the mean surface ``speed``
+            along the gate; ``flux_error`` (1 sigma) has the parts ``error_from_velocity``,
+            ``error_from_thickness`` and ``error_from_sliding``, and years have
+            ``flux_change_error``. Also the ``width`` of the ice (m), the mean surface ``speed``
             across the gate (m/yr), the fractions ``covered`` by data and ``doubted``, and
             ``spans_ice``, which is False if the gate or the map ends on the ice. ``reason``
             explains NaN. The columns of the gates are kept.
@@ -373,10 +402,10 @@ class GdivAccessor:
             If less than 80 % of a gate has data; its flux is NaN. Smaller gaps are interpolated,
             and their flux is added to the error.
         """
-        from gdiv.maps.gates import compute_flux
+        from gdiv.maps.gates import Column, compute_flux
 
         velocity = self._require("vx", "vy")
-        return compute_flux(velocity, gates, thickness, thickness_error, depth_factor)
+        return compute_flux(velocity, gates, Column(thickness, thickness_error, depth_factor))
 
     @expanding_home
     def paths(

@@ -52,11 +52,11 @@ def test_a_notebook_shows_a_plot_once(velocity, monkeypatch):
 def test_the_speed_is_added_to_a_velocity_without_it(velocity, tmp_path):
     components = velocity.drop_vars("v")
     components.vx.attrs["long_name"] = "velocity, east"
-    assert components.gdiv.mean_speed(length=100) == velocity.gdiv.mean_speed(length=100)
+    assert components.gdiv.area_means().equals(velocity.gdiv.area_means())
     assert "v.tif" in {path.name for path in components.gdiv.to_geotiff(tmp_path)}
     assert rioxarray.open_rasterio(tmp_path / "v.tif").attrs["long_name"] == "speed"
     with pytest.raises(ValueError, match="has no v_error"):
-        components.drop_vars("v_error").gdiv.mean_speed(length=100)
+        components.drop_vars("v_error").gdiv.plot()
 
 
 def test_an_interval_of_a_stored_time_series_is_written_and_plotted_with_its_error(

@@ -107,6 +107,18 @@ def read_stake_table(
     return stakes.reset_index(drop=True)
 
 
+def read_stake_points(source: Path | pd.DataFrame, box: Box, map_crs: Any) -> gpd.GeoDataFrame:
+    """Read the first position of each named stake, or of every row if a table has no names."""
+    name = source.name if isinstance(source, Path) else "the table of points"
+    table, points = _open(source, name, box)
+    points = _locate(table, box, map_crs) if points is None else points
+    if "name" not in table.cells:
+        return gpd.GeoDataFrame(geometry=points.to_numpy(), crs=points.crs)
+    stakes = _complete_rows(table, read_cells(table, ["name"], points), ["name"])
+    _check_positions(table, stakes, box)
+    return stakes.drop_duplicates("name")[["name", "geometry"]]
+
+
 def _open(source: Path | pd.DataFrame, name: str, box: Box) -> tuple[Table, gpd.GeoSeries | None]:
     """Cells of a source, and the point of each row if it has shapes."""
     if isinstance(source, Path) and source.suffix.lower() not in TABLE_SUFFIXES:

@@ -24,6 +24,7 @@ COMMANDS = {
     "items": "gdiv.command.scenes:describe_folder",
     "sample": "gdiv.command.scenes:render_sample",
     "export": "gdiv.command.export:export_product",
+    "series": "gdiv.command.changes:write_series",
     "region": "gdiv.command.regions:plan_or_run",
     "run": "gdiv.command.studies:run_named",
     "check": "gdiv.command.studies:check",

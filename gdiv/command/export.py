@@ -16,9 +16,8 @@ OPTIONS = ("year", "grid", "crs", "resolution", "dem", "keep_flagged", "overwrit
 
 def export_product(arguments: argparse.Namespace) -> None:
     """Write a velocity for netCDF, IGM, OGGM or QGIS."""
-    product = Path(arguments.product)
-    store = next((product / name for name in STORES if (product / name).is_dir()), product)
-    velocity = _open_store(store)
+    store = find_store(Path(arguments.product))
+    velocity = open_store(store)
     default = store.parent / TARGETS[arguments.target]
     if arguments.year is not None:
         default = default.with_stem(f"{default.stem}-{arguments.year}")
@@ -33,7 +32,13 @@ def export_product(arguments: argparse.Namespace) -> None:
     print(f"wrote {path} from {store}", *_advise(arguments, path), sep="\n")
 
 
-def _open_store(store: Path) -> xr.Dataset:
+def find_store(product: Path) -> Path:
+    """Find the store in an output folder; any other path is taken for a store."""
+    return next((product / name for name in STORES if (product / name).is_dir()), product)
+
+
+def open_store(store: Path) -> xr.Dataset:
+    """Open a stored velocity lazily, unless it is damaged."""
     # Zarr would read a lost chunk as no data.
     if fault := check_outputs(store.parent).get(store.name):
         raise StudyError(f"{store} is damaged: {fault}; repeat the command that wrote it")

@@ -19,6 +19,8 @@ examples:
   a folder of scenes; here synthetic ones, without a network
     gdiv sample --stack
     gdiv stack my-scenes --outline glacier.gpkg -o velocity
+  has it slowed, at these points or in these polygons?
+    gdiv series velocity --at stakes.gpkg
   the result for a GIS or a model
     gdiv export velocity --for qgis
   the study in notebooks, on a synthetic glacier
@@ -80,6 +82,11 @@ def make_parser() -> argparse.ArgumentParser:
     )
     pair = commands.add_parser(
         "pair", help="compute the velocity between two images of any target and sensor"
+    )
+    _add_series_options(
+        commands.add_parser(
+            "series", help="say whether the ice has slowed at points, areas or gates"
+        )
     )
     _add_export_options(
         commands.add_parser("export", help="write a velocity for netCDF, IGM, OGGM or QGIS")
@@ -210,6 +217,34 @@ def _add_glacier_options(command: argparse.ArgumentParser) -> None:
     _add_text(command, "--stakes", "FILE", "stakes or GPS to compare each year with")
     _add_solver_options(command)
     _add_shared_options(command, output="")
+
+
+def _add_series_options(command: argparse.ArgumentParser) -> None:
+    command._negative_number_matcher = re.compile(r"-\d")
+    add = command.add_argument
+    add("product", help="output folder of gdiv, or a velocity.zarr")
+    add(
+        "--at",
+        nargs="+",
+        action="extend",
+        default=[],
+        metavar="PLACE",
+        help="files of points, polygons or gates, or LON,LAT (default: all ice)",
+    )
+    add("--thickness", metavar="M", help="metres or a raster; gates then have their flux")
+    add("--thickness-error", metavar="M", help="its error, in the same form")
+    add(
+        "--depth-factor",
+        type=float,
+        metavar="F",
+        help="1 if the ice only slides, 0.8 if not at all",
+    )
+    add(
+        "-o",
+        "--output",
+        metavar="PATH",
+        help="table, or folder (default: series.csv in the product)",
+    )
 
 
 def _add_export_options(command: argparse.ArgumentParser) -> None:

@@ -14,7 +14,7 @@ from gdiv.checks.stake_comparison import COMPARED
 from gdiv.checks.stake_files import STAKES, read_stake_table
 from gdiv.checks.stake_scores import score_stakes
 from gdiv.checks.surveys import StakeError
-from gdiv.maps.headline import format_value
+from gdiv.maps.rounding import format_value
 from gdiv.scenes.companions import find_companion
 
 #: File of the comparison. Under the name of the stakes, it could replace them or be read as them.

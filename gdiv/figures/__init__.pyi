@@ -18,6 +18,7 @@ from .scene_plots import (
     plot_site as plot_site,
     plot_timeline as plot_timeline,
 )
+from .series_plot import plot_series as plot_series
 from .speed_maps import (
     plot_speed_map as plot_speed_map,
     plot_trend as plot_trend,

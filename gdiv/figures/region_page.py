@@ -16,7 +16,7 @@ from gdiv.figures.report_map import collect_map
 from gdiv.figures.report_sections import SYNTHETIC
 from gdiv.maps.field import Field
 from gdiv.maps.flags import HALF
-from gdiv.maps.headline import format_area, format_value
+from gdiv.maps.rounding import format_area, format_value
 
 #: Most cells of the map, with and without ice.
 MAX_CELLS = 3_000_000

@@ -20,9 +20,11 @@ from gdiv.figures.markup import (
 from gdiv.figures.report_contents import MAP, Contents
 from gdiv.maps.areas import average_years, states_change
 from gdiv.maps.flags import HALF, describe_doubts, is_trusted, share_flagged
-from gdiv.maps.headline import MOSTLY_DOUBTED, find_headline, format_value
+from gdiv.maps.headline import MOSTLY_DOUBTED, find_headline
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period
+from gdiv.maps.rounding import format_value
 from gdiv.maps.standard_errors import median_resolution
+from gdiv.maps.trends import judge_change
 from gdiv.maps.years import each_year, is_stack, list_years
 from gdiv.pixels.arrays import Image
 
@@ -165,8 +167,7 @@ def _percent(share: float) -> str:
 
 def _shows_change(velocity: xr.Dataset, years: pd.DataFrame) -> bool:
     """Check whether the years of a stack differ, as a whole or in some place."""
-    trend, error = (velocity.attrs.get(f"relative_trend{end}", 0) for end in ("", "_error"))
-    if abs(trend) > 2 * error or (abs(years.v - years.v.mean()) > 2 * years.error).any():
+    if judge_change(years.assign(value=years.v, change_error=years.error)).significant:
         return True
     for own in each_year(velocity):
         errors = own.get("v_change_error", own.v_error).variable

@@ -1,7 +1,7 @@
-"""Means of a velocity over the ice within polygons, with errors."""
+"""Means of a velocity over the trusted ice of polygons, and its values at points, with errors."""
 
 import warnings
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -10,9 +10,8 @@ import shapely
 import xarray as xr
 
 from gdiv.base.errors import listed
-from gdiv.maps.field import Field, ProductError, each_period
-from gdiv.maps.flags import FLAGS, is_doubted, is_trusted
-from gdiv.maps.same_ice import LARGE_GAP, UNSEEN_CHANGE, fill_gaps, hidden_shares
+from gdiv.maps.field import Field, ProductError, Samples, each_period
+from gdiv.maps.same_ice import LARGE_GAP, average_same_ice
 from gdiv.maps.shapes import (
     CHECK_PLACE,
     NO_GEOMETRY,
@@ -21,88 +20,158 @@ from gdiv.maps.shapes import (
     tabulate_features,
 )
 from gdiv.maps.standard_errors import error_of_mean, stated_length
-from gdiv.maps.years import each_year, join_years, upgrade
+from gdiv.maps.years import annual_velocity, each_year
 from gdiv.pixels.arrays import Image, Mask
 
 SQUARE_METRES_PER_KM2 = 1e6
+#: Attribute of a stack with the km² of ice of which ``glacier_speed`` is the mean.
+AVERAGED_AREA = "glacier_speed_area"
+ALL_ICE = "all ice"
+NO_ICE = "it contains no ice"
+IN_DOUBT = "its ice is in doubt; see the flags"
+
+Row = dict[str, Any]
 
 
 def average_areas(
     velocity: xr.Dataset, areas: Places | None = None, length: float | None = None
 ) -> pd.DataFrame:
-    """Average the ice of each polygon, or all ice, with one row per area and period."""
+    """Average the trusted ice of each polygon, or all of it, with one row per area and period."""
     if length is not None and not length > 0:
         raise ProductError(f"the correlation length must be above 0 m, got {length}")
-    labels, fields = zip(*each_period(velocity), strict=True)
-    length = length or stated_length(velocity)
     if areas is None:
-        features = pd.DataFrame({"name": ["all ice"]})
-        masks: Iterable[Mask | None] = [fields[0].ice]
+        features, shapes = pd.DataFrame({"name": [ALL_ICE]}), None
     else:
-        features = read_features(areas, "area", "Polygon", fields[0].crs)
-        masks = (each and _ice_within(fields[0], each) for each in features.geometry)
-    by_area = [_average_periods(fields, mask, length) for mask in masks]
-    rows = [label | each[n] for n, label in enumerate(labels) for each in by_area]
+        _, first = next(each_period(velocity))
+        features = read_features(areas, "area", "Polygon", first.crs)
+        shapes = list(features.geometry)
+    rows = [row for period in average_shapes(velocity, shapes, length) for row in period]
     if not any("v" in row for row in rows):
         raise ProductError(f"area {listed(features.name)} contains no pixel of ice; {CHECK_PLACE}")
     table = tabulate_features(rows, features, "no mean for area")
-    if (is_hidden := (table.hidden > LARGE_GAP) & table.v.notna()).any():
-        periods = table.loc[is_hidden, next(iter(labels[0]))]
-        warnings.warn(
-            f"much ice is hidden in {listed(periods.unique())}, and "
-            "is taken to change like the rest; see the column hidden",
-            stacklevel=3,
-        )
+    if not set(velocity.vx.dims) - {"y", "x"}:
+        return table.drop(columns="v_change_error")
+    warn_of_hidden_ice(table[table.v.notna()])
     return table
 
 
-def _average_periods(
-    fields: Sequence[Field], area: Mask | None, length: float | None
-) -> list[dict[str, Any]]:
-    """Average the same ice in every period: all of an area that any of them shows."""
-    if area is None or not area.any():
-        return [{"reason": NO_GEOMETRY if area is None else "it contains no ice"}] * len(fields)
-    seen = area & np.any([field.measured for field in fields], 0)
-    vectors = np.stack([field.vectors[:, seen] for field in fields])
-    rows = []
-    periods = zip(fields, fill_gaps(vectors), hidden_shares(vectors.sum(1)), strict=True)
-    for field, (vx, vy), hidden in periods:
-        row: dict[str, Any] = average_ice(field, area, length)
-        for name, values in {"v": np.hypot(vx, vy), "vx": vx, "vy": vy}.items():
-            row[name] = _mean(values)
-            row[f"{name}_error"] = np.hypot(row[f"{name}_error"], UNSEEN_CHANGE * hidden * row["v"])
-        rows.append(
-            row | {"hidden": hidden, "reason": "" if row["covered"] else "it has no vector"}
+def warn_of_hidden_ice(table: pd.DataFrame) -> None:
+    """Name the periods in which much ice is ``hidden``: years, or else the second column."""
+    if (is_hidden := table.hidden > LARGE_GAP).any():
+        periods = table.get("year", table.iloc[:, 1])[is_hidden]
+        warnings.warn(
+            f"much ice is hidden in {listed(periods)}, and is taken to change like the rest; see "
+            "the column hidden",
+            stacklevel=4,
         )
+
+
+def average_shapes(
+    velocity: xr.Dataset,
+    shapes: Sequence[shapely.Geometry | None] | None,
+    length: float | None = None,
+) -> list[list[Row]]:
+    """Average polygons or points, or all ice without `shapes`; each period has a row for each."""
+    # 1. Sample one period after the other, so that only one of them is in memory.
+    labels, samples = [], []
+    places: list[Any] = []
+    for label, field in each_period(velocity):
+        if not labels:
+            places = [np.nonzero(field.ice)] if shapes is None else _locate_all(field, shapes)
+        labels.append(label)
+        samples.append([_sample(field, place) for place in places])
+
+    # 2. Average each shape over the same ice in all periods.
+    length = length or stated_length(velocity)
+    by_shape = []
+    for periods in zip(*samples, strict=True):
+        if periods[0] is None or not periods[0].doubted.size:
+            by_shape.append([{"reason": NO_ICE if periods[0] else NO_GEOMETRY}] * len(labels))
+        else:
+            by_shape.append(average_periods(periods, field.pixel, length))
+            _cancel_change_errors(by_shape[-1], velocity, is_all_ice=shapes is None)
+    return [[label | rows[n] for rows in by_shape] for n, label in enumerate(labels)]
+
+
+def _locate_all(field: Field, shapes: Sequence[shapely.Geometry | None]) -> list[Any]:
+    """Find the rows and columns of the ice in each polygon, and the points that lie on ice."""
+    places: list[Any] = []
+    for shape in shapes:
+        if shape is None:
+            places.append(None)
+        elif shapely.get_dimensions(shape) == 0:
+            points = shapely.get_coordinates(shape)
+            places.append(points[field.nearest(field.ice, points)])
+        else:
+            places.append(_ice_within(field, shape))
+    return places
+
+
+def _ice_within(field: Field, polygon: shapely.Geometry) -> tuple[Any, Any]:
+    """Find rows and columns; only the box of the polygon is tested, as there may be thousands."""
+    corners = np.reshape(polygon.bounds, (2, 2))
+    (bottom, top), (left, right) = np.ceil(field.to_pixels(corners)).clip(0, 2**31).astype(int)
+    rows, columns = np.nonzero(field.ice[top : bottom + 1, left : right + 1])
+    rows, columns = rows + top, columns + left
+    inside = shapely.contains_xy(polygon, field.to_map(rows, columns))
+    return rows[inside], columns[inside]
+
+
+def _sample(field: Field, place: Any) -> Samples | None:
+    if place is None:
+        return None
+    return field.within(place) if isinstance(place, tuple) else field.at(place)
+
+
+def average_periods(periods: Sequence[Samples], pixel: float, length: float | None) -> list[Row]:
+    """Average the samples of one place in each period; a `pixel` has that side in metres.
+
+    Errors cancel beyond their correlation `length`, and not at all without one.
+    """
+    vectors = np.stack([each.vectors for each in periods])
+    means = average_same_ice(vectors, np.stack([each.doubted for each in periods]))
+    rows = []
+    for n, each in enumerate(periods):
+        measured = np.isfinite(each.vectors.sum(0))
+        trusted = measured & ~each.doubted
+        values = {"v": means.speed[n], "vx": means.components[n, 0], "vy": means.components[n, 1]}
+        row: Row = {}
+        for (name, value), errors in zip(values.items(), each.errors, strict=True):
+            error = _error(errors[trusted], pixel, length)
+            row |= {name: value, f"{name}_error": np.hypot(error, means.hidden_error[n])}
+        lack = IN_DOUBT if measured.any() else "it has no vector"
+        row |= {
+            "v_change_error": np.hypot(_mean(each.change_errors[trusted]), means.hidden_error[n]),
+            "area": measured.size * pixel**2 / SQUARE_METRES_PER_KM2,
+            "covered": _mean(measured),
+            "doubted": _mean(each.doubted[measured]),
+            "hidden": means.hidden[n],
+            "reason": lack if np.isnan(means.speed[n]) else "",
+        }
+        rows.append(row)
     return rows
 
 
-def _ice_within(field: Field, polygon: shapely.Geometry) -> Mask:
-    inside = field.ice.copy()
-    inside[field.ice] = shapely.contains_xy(polygon, field.to_map(*np.nonzero(field.ice)))
-    return inside
+def _cancel_change_errors(rows: list[Row], years: xr.Dataset, is_all_ice: bool) -> None:
+    """Move the errors of change from those of pixels to that of the glacier, as an area fills it.
 
-
-def average_ice(field: Field, area: Mask, length: float | None) -> dict[str, float]:
-    """Average the vectors of an area; without a correlation `length`, errors do not cancel."""
-    where = area & field.measured
-    pixel = field.spacing * field.ground
-    vx, vy = (component[where] for component in field.vectors)
-    vx_error, vy_error = (component[where] for component in field.errors)
-    layers = {
-        "v": (np.hypot(vx, vy), field.read("v_error")[where]),
-        "vx": (vx, vx_error),
-        "vy": (vy, vy_error),
-    }
-    row = {}
-    for name, (values, errors) in layers.items():
-        row[name] = _mean(values)
-        row[f"{name}_error"] = _error(errors, pixel, length)
-    return row | {
-        "area": area.sum() * pixel**2 / SQUARE_METRES_PER_KM2,
-        "covered": _mean(field.measured[area]),
-        "doubted": _mean(field.doubted[where]),
-    }
+    The smaller error of the glacier's mean is all that is known about how they cancel.
+    """
+    if "v_change_error" not in years:
+        for row in rows:
+            row["v_change_error"] = row["v_error"]
+        return
+    stated = years.get("glacier_speed_error", np.nan) / years.get("glacier_speed", np.nan)
+    # A mask turns the means of the glacier into maps.
+    relative_errors = np.broadcast_to(stated if np.ndim(stated) < 2 else np.nan, len(rows))
+    trusted = np.nanmax([row["area"] * row["covered"] * (1 - row["doubted"]) for row in rows] + [0])
+    whole = years.attrs.get(AVERAGED_AREA)
+    share = min(trusted / whole, 1) if whole else float(is_all_ice)
+    for row, relative in zip(rows, relative_errors, strict=True):
+        if relative > 0:
+            variances = [(relative * row["v"]) ** 2, row["v_change_error"] ** 2]
+            row["v_change_error"] = np.sqrt(np.dot([share, 1 - share], variances))
+        row["v_error"] = max(row["v_error"], row["v_change_error"])
 
 
 def _mean(values: Image | Mask) -> float:
@@ -110,45 +179,27 @@ def _mean(values: Image | Mask) -> float:
     return float(finite.mean(dtype=float)) if finite.size else np.nan
 
 
+def _error(errors: Image, pixel: float, length: float | None) -> float:
+    """Error of a mean, which is largest if all pixels share their error."""
+    shared = _mean(errors)
+    return min(error_of_mean(errors, pixel, length).total, shared) if length else shared
+
+
 def average_years(stack: xr.Dataset) -> pd.DataFrame:
     """Tabulate ``year``, ``start``, ``end``, the mean speed ``v``, ``error`` and ``doubted``.
 
-    The error is that of changes if `states_change`, and else the whole error.
+    The error is that of change. A stack states these means itself, so a thinned one gives them too.
     """
-    stack = upgrade(stack)
-    years = join_years(stack, ["v", "v_error", "flags"]).transpose("year", "y", "x")
-    if "flags" not in stack:  # then all vectors count
-        stack = stack.assign(flags=years.v.isnull().all("year") * FLAGS["no_vector"])
-    if "flags" not in years:
-        years["flags"] = stack["flags"].broadcast_like(years.v)
-    ice = is_trusted(stack["flags"].transpose("y", "x"))
-
-    def read(name: str) -> Image:
-        return np.stack([year.values[ice] for year in years[name]])
-
-    speeds = read("v")
-    measured = np.isfinite(speeds)
-    table = pd.DataFrame({name: years[name].values for name in ("year", "start", "end")})
-    doubted = is_doubted(read("flags")) | ~measured
-    table["doubted"] = doubted.sum(1) / max(ice.sum(), 1)
+    years = annual_velocity(stack)
+    table = pd.DataFrame([row for (row,) in average_shapes(years, None)])
+    table = table.reindex(columns=["year", "start", "end", "v", "v_change_error", "hidden"])
+    table = table.rename(columns={"v_change_error": "error", "hidden": "doubted"})
     if states_change(stack):
-        return table.assign(v=years.glacier_speed.values, error=years.glacier_speed_error.values)
-    # The same pixels in every year, or a gap would look like a change.
-    common = measured[measured.any(1)].all(0)
-    pixel, length = abs(float(stack.x[1] - stack.x[0])), stated_length(stack)
-    return table.assign(
-        v=[_mean(year) for year in speeds[:, common]],
-        error=[_error(year, pixel, length) for year in read("v_error")[:, common]],
-    )
+        table = table.assign(v=years.glacier_speed.values, error=years.glacier_speed_error.values)
+    return table.fillna({"doubted": 1})
 
 
 def states_change(stack: xr.Dataset) -> bool:
     """Check whether a stack has its own series of speeds; that is not of a masked one's ice."""
     is_masked = "flags" not in stack or stack["flags"].dtype.kind == "f"
     return not is_masked and any("glacier_speed" in year.attrs for year in each_year(stack))
-
-
-def _error(errors: Image, pixel: float, length: float | None) -> float:
-    """Error of a mean, which is largest if all pixels share their error."""
-    shared = _mean(errors)
-    return min(error_of_mean(errors, pixel, length).total, shared) if length else shared

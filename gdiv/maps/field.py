@@ -1,7 +1,8 @@
 """One velocity map as arrays that can be sampled anywhere on its ice."""
 
-from collections.abc import Iterator
-from typing import Any, TypeAlias
+from collections.abc import Callable, Iterator
+from functools import cached_property
+from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
 import numpy.typing as npt
@@ -27,6 +28,15 @@ PASSES = 2
 
 class ProductError(FixableError, ValueError):
     """A velocity or an argument does not suit a task; the message states the fix."""
+
+
+class Samples(NamedTuple):
+    """The values of one map at some pixels or points, m/yr; NaN where it has none."""
+
+    vectors: Image  # (2, n)
+    errors: Image  # (3, n); of the speed and of both components
+    change_errors: Image  # of the speed; its whole error if the map states no other
+    doubted: Mask
 
 
 def find_ice(velocity: xr.Dataset) -> Mask:
@@ -73,6 +83,8 @@ class Field:
         self.origin = np.array([velocity.x[0], velocity.y[0]], float)
         #: Metres on the ground per map unit, in the middle of the map.
         self.ground = _ground_length(velocity, self.crs)
+        #: Side of a pixel on the ground, m.
+        self.pixel = self.spacing * self.ground
         self.ice = find_ice(velocity)
         #: Components and their errors, (2, H, W) in m/yr. Unknown errors are NaN.
         self.vectors = np.stack([self.read("vx"), self.read("vy")])
@@ -87,6 +99,29 @@ class Field:
         """Read a variable on the ice, (..., H, W); a missing one is NaN."""
         values = self.dataset[name].values if name in self.dataset else np.nan
         return np.where(self.ice, values, np.float32(np.nan)).astype(np.float32, copy=False)
+
+    def within(self, pixels: tuple[Any, ...]) -> Samples:
+        """Read some rows and columns."""
+        return self._read_samples(lambda values: values[..., *pixels], self.doubted[pixels])
+
+    def at(self, points: Points) -> Samples:
+        """Interpolate at points; each has the doubts of its own pixel."""
+        doubted = self.nearest(self.doubted, points)
+        return self._read_samples(lambda values: self.sample(values, points), doubted)
+
+    def _read_samples(self, pick: Callable[[Image], Image], doubted: Mask) -> Samples:
+        errors = np.vstack([pick(self.speed_errors), pick(self.errors)])
+        return Samples(pick(self.vectors), errors, pick(self.change_errors), doubted)
+
+    @cached_property
+    def speed_errors(self) -> Image:
+        """Errors of the speed, m/yr."""
+        return self.read("v_error")
+
+    @cached_property
+    def change_errors(self) -> Image:
+        """Errors that other years do not share; the whole ones if the map states no such errors."""
+        return self.read("v_change_error" if "v_change_error" in self.dataset else "v_error")
 
     def to_map(self, rows: npt.NDArray[Any], columns: npt.NDArray[Any]) -> Points:
         """Convert indices of pixels to map coordinates."""

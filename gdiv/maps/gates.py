@@ -1,7 +1,8 @@
 """Flux of ice through lines across a glacier."""
 
 import warnings
-from typing import Any
+from collections.abc import Sequence
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -25,37 +26,99 @@ from gdiv.pixels.arrays import Image, Mask
 SAMPLES = 4
 #: Least fraction of the ice of a gate with data. A wider gap could hide the fastest ice.
 MIN_COVERED = 0.8
+#: Mean speed of a column over that of its surface, and its error. It is 0.8 without sliding and 1
+#: with sliding alone, and images cannot tell which.
+SLIDING = (0.9, 0.1)
+OFF_THE_ICE = "it does not cross the ice"
 GAPS = (
     f"less than {100 * MIN_COVERED:.0f} % of its ice has a velocity and a thickness above zero; "
     "move the gate, and pass a velocity that is not masked"
 )
 
 
-def compute_flux(
-    velocity: xr.Dataset,
-    gates: Places,
-    thickness: Thickness,
-    thickness_error: Thickness = 0.0,
-    depth_factor: float = 1.0,
-) -> pd.DataFrame:
+class Column(NamedTuple):
+    """What is known of the ice below the surface."""
+
+    thickness: Thickness
+    thickness_error: Thickness = 0.0
+    depth_factor: float | None = None
+
+
+class _Crossing(NamedTuple):
+    """The pieces of a gate that lie on the ice, in one period."""
+
+    flux: Image  # m³/yr
+    errors: Image  # of the flux, from the vectors alone
+    change_errors: Image
+    from_thickness: Image
+    known: Mask
+    doubted: Mask
+    width: float
+    speed: float
+    spans_ice: bool
+
+
+def compute_flux(velocity: xr.Dataset, gates: Places, column: Column) -> pd.DataFrame:
     """Compute the flux (m³/yr) from left to right, with one row per gate and period."""
-    if not 0 < depth_factor <= 1:
-        raise ProductError(
-            f"depth_factor must be above 0 and at most 1, such as 0.9; got {depth_factor}"
-        )
     _, first = next(each_period(velocity))
     lines = read_features(gates, "gate", "LineString", first.crs)
-    depth = depth_factor * read_thickness(thickness, first, "thickness")
-    depth_error = depth_factor * read_thickness(thickness_error, first, "thickness_error")
-    rows = [
-        labels | _cross(field, line, depth, depth_error)
-        for labels, field in each_period(velocity)
-        for line in lines.geometry
-    ]
+    rows = [row for period in cross_gates(velocity, list(lines.geometry), column) for row in period]
     if not any("flux" in row for row in rows):
         raise ProductError(f"gate {listed(lines.name)} does not cross the ice; {CHECK_PLACE}")
     table = tabulate_features(rows, lines, "no flux for gate")
+    if len(table) == len(lines):  # one period
+        table = table.drop(columns="flux_change_error")
     return table.assign(spans_ice=table.spans_ice.eq(True))
+
+
+def cross_gates(
+    velocity: xr.Dataset, gates: Sequence[shapely.Geometry | None], column: Column
+) -> list[list[dict[str, Any]]]:
+    """Make the rows of `compute_flux`; each period has one for each gate."""
+    factor, factor_error = SLIDING if column.depth_factor is None else (column.depth_factor, 0)
+    if not 0 < factor <= 1:
+        raise ProductError(f"depth_factor must be above 0 and at most 1, such as 0.9; got {factor}")
+    labels: list[dict[str, Any]] = []
+    crossings = []
+    for label, field in each_period(velocity):
+        if not labels:
+            depth = factor * read_thickness(column.thickness, field, "thickness")
+            depth_error = factor * read_thickness(column.thickness_error, field, "thickness_error")
+        labels.append(label)
+        crossings.append([gate and _cross(field, gate, depth, depth_error) for gate in gates])
+    by_gate = []
+    for gate, periods in zip(gates, zip(*crossings, strict=True), strict=True):
+        if any(each is None for each in periods):
+            by_gate.append([{"reason": OFF_THE_ICE if gate else NO_GEOMETRY}] * len(labels))
+        else:
+            always_unsure = np.all([~each.known | each.doubted for each in periods], 0)
+            by_gate.append([_add(each, always_unsure, factor_error / factor) for each in periods])
+    return [[label | rows[n] for rows in by_gate] for n, label in enumerate(labels)]
+
+
+def _add(crossing: _Crossing, always_unsure: Mask, sliding: float) -> dict[str, Any]:
+    """Add the pieces of a gate; `sliding` is the relative error of the depth factor."""
+    flux, known = crossing.flux.sum(), crossing.known
+    # Errors are added, not averaged: a gate is seldom wider than their correlation length.
+    # An interpolated piece may be wholly wrong, and so may one that only this period doubts.
+    parts = {
+        "error_from_velocity": (crossing.errors + abs(crossing.flux) * ~known).sum(),
+        "error_from_thickness": crossing.from_thickness.sum(),
+        "error_from_sliding": sliding * abs(flux),
+    }
+    unsure = (~known | crossing.doubted) & ~always_unsure
+    return {
+        "flux": flux,
+        "flux_error": np.linalg.norm(list(parts.values())),
+        "flux_change_error": (crossing.change_errors + abs(crossing.flux) * unsure).sum(),
+        **parts,
+        "width": crossing.width,
+        "speed": crossing.speed,
+        "covered": known.mean(),
+        "doubted": crossing.doubted.mean(),
+        "spans_ice": crossing.spans_ice,
+        "reason": "" if known.mean() >= MIN_COVERED else GAPS,
+    }
 
 
 def _in_order(gate: shapely.Geometry) -> list[shapely.LineString]:
@@ -67,47 +130,42 @@ def _in_order(gate: shapely.Geometry) -> list[shapely.LineString]:
 
 
 def _cross(
-    field: Field, gate: shapely.Geometry | None, depth: Image, depth_error: Image
-) -> dict[str, Any]:
-    if gate is None:
-        return {"reason": NO_GEOMETRY}
+    field: Field, gate: shapely.Geometry, depth: Image, depth_error: Image
+) -> _Crossing | None:
+    """Sample a gate; None if it does not cross the ice."""
+    # 1. Divide it into pieces, and keep those on the ice.
     parts = [divide_line(part, field.spacing / SAMPLES)[1] for part in _in_order(gate)]
     middles = np.vstack([(ends[:-1] + ends[1:]) / 2 for ends in parts])
     steps = np.vstack([np.diff(ends, axis=0) for ends in parts])
     on_ice = field.nearest(field.ice, middles)
     if not on_ice.any():
-        return {"reason": "it does not cross the ice"}
-    on_map = on_ice[field.nearest(np.ones_like(field.ice), middles)]
+        return None
+    on_map = on_ice[field.nearest(np.broadcast_to(True, field.ice.shape), middles)]
     is_open = np.hypot(*np.diff(middles, axis=0).T) > field.spacing
     skips_ice = (is_open & (on_ice[:-1] | on_ice[1:])).any()
     points = middles[on_ice]
-    # Normals to the right, each as long as its part of the gate on the ground.
+    # Normals to the right, each as long as its piece on the ground.
     east, north = field.ground * steps[on_ice].T
     normals = np.stack([north, -east], -1)
+    widths = np.hypot(east, north)
 
+    # 2. Multiply the motion across each piece by its depth.
     vectors = field.velocity_at(points)
     depths = field.sample(depth, points)
     known = np.isfinite(vectors.sum(1) + depths)
-    crossing = _bridge(vectors[:, 0], known) * north - _bridge(vectors[:, 1], known) * east
+    across = _bridge(vectors[:, 0], known) * north - _bridge(vectors[:, 1], known) * east
     depths = _bridge(depths, known)
-    # Errors are added, not averaged: a gate is seldom wider than their correlation length.
-    # An interpolated part may be wholly wrong.
-    errors = _bridge(field.error_along(points, normals), known) + abs(crossing) * ~known
-    from_velocity = (errors * depths).sum()
-    from_thickness = (abs(crossing) * _with_largest(field.sample(depth_error, points), known)).sum()
-    width = np.hypot(east, north).sum()
-    return {
-        "flux": (crossing * depths).sum(),
-        "flux_error": np.hypot(from_velocity, from_thickness),
-        "error_from_velocity": from_velocity,
-        "error_from_thickness": from_thickness,
-        "width": width,
-        "speed": crossing.sum() / width,
-        "covered": known.mean(),
-        "doubted": field.nearest(field.doubted, points).mean(),
-        "spans_ice": not (on_map[0] or on_map[-1] or skips_ice),
-        "reason": "" if known.mean() >= MIN_COVERED else GAPS,
-    }
+    return _Crossing(
+        flux=across * depths,
+        errors=_bridge(field.error_along(points, normals), known) * depths,
+        change_errors=_bridge(field.sample(field.change_errors, points), known) * widths * depths,
+        from_thickness=abs(across) * _with_largest(field.sample(depth_error, points), known),
+        known=known,
+        doubted=field.nearest(field.doubted, points),
+        width=widths.sum(),
+        speed=across.sum() / widths.sum(),
+        spans_ice=not (on_map[0] or on_map[-1] or skips_ice),
+    )
 
 
 def _with_largest(errors: Image, known: Mask) -> Image:

@@ -1,20 +1,18 @@
 """The one mean speed of a result, in the words of the terminal and of the report."""
 
-import math
 from typing import NamedTuple
 
 import numpy as np
 
-from gdiv.maps.areas import average_ice
+from gdiv.maps.areas import average_periods
 from gdiv.maps.field import Field
 from gdiv.maps.flags import HALF, has_flag
 from gdiv.maps.periods import state_part_of_year
+from gdiv.maps.rounding import format_area, format_value
 from gdiv.maps.standard_errors import stated_length
 
 #: Percentile of the speeds that stands for the fast ice.
 FAST = 95
-#: Smallest speed that gets digits of its own, m/yr.
-FINEST = 0.001
 #: Attribute of ice that is measured as still: the mean speed that it stays below, m/yr.
 STILL_KEY = "still_below"
 #: Follows a mean of less than half of the ice.
@@ -68,7 +66,8 @@ def find_headline(field: Field) -> Headline | None:
         chosen = field.measured & has_flag(field.dataset["flags"], "stationary").values
     if not chosen.any():
         return None
-    mean = average_ice(field, chosen, stated_length(field.dataset))
+    samples = field.within(np.nonzero(chosen))._replace(doubted=np.zeros(chosen.sum(), bool))
+    (mean,) = average_periods([samples], field.pixel, stated_length(field.dataset))
     speeds, errors = (field.read(name)[chosen] for name in ("v", "v_error"))
     share = float(chosen.sum() / field.ice.sum())
     return Headline(
@@ -82,26 +81,3 @@ def find_headline(field: Field) -> Headline | None:
         below=below,
         during=state_part_of_year(field.dataset.attrs),
     )
-
-
-def format_value(value: float, error: float = np.nan) -> str:
-    """Format a speed with its error, if it has one; the digits follow the error, or the speed."""
-    if not np.isfinite(value):
-        return "–"
-    if error >= 10:
-        digits = 0
-    elif error > 0:  # and so not NaN
-        digits = max(1, -math.floor(math.log10(max(error, FINEST))))
-    else:
-        digits = (
-            1
-            if abs(value) >= 1 or not value
-            else 1 - math.floor(math.log10(max(abs(value), FINEST)))
-        )
-    spread = f" ± {max(error, 10**-digits):.{digits}f}" if np.isfinite(error) else ""
-    return f"{value:z.{digits}f}{spread}"
-
-
-def format_area(area: float) -> str:
-    """Format an area in km² with its unit; that of a rock glacier is in hectares."""
-    return f"{area:,.1f} km²" if area >= 0.5 else f"{100 * area:.2g} ha"

@@ -1,5 +1,6 @@
 """Read the user's points, lines and polygons in the coordinates of a velocity."""
 
+import re
 import warnings
 from typing import Any, TypeAlias
 
@@ -19,6 +20,7 @@ Places: TypeAlias = Shapes | shapely.Geometry
 MAX_SAMPLES = 1_000_000
 #: Columns that name a feature, the best first.
 NAMES = ("name", "glac_name", "rgi_id", "rgiid")
+ANY_SHAPE = "Point, LineString or Polygon"
 NO_GEOMETRY = "it has no usable geometry; draw it again"
 #: Remedy for a shape that misses the ice.
 CHECK_PLACE = "check its CRS; a plain shape must have the coordinates of the map"
@@ -27,7 +29,8 @@ CHECK_PLACE = "check its CRS; a plain shape must have the coordinates of the map
 def read_features(source: Places, kind: str, shape: str, crs: Any) -> gpd.GeoDataFrame:
     """Read every feature with its columns and a ``name``, by default its number from 1.
 
-    One that is no `shape`, such as "Point", has no geometry. `kind` names them in errors.
+    One that is no `shape`, such as "Point", has no geometry; `ANY_SHAPE` admits all three kinds.
+    `kind` names the features in errors.
     """
     if isinstance(source, shapely.Geometry):
         source = gpd.GeoSeries([source], crs=crs)
@@ -36,7 +39,7 @@ def read_features(source: Places, kind: str, shape: str, crs: Any) -> gpd.GeoDat
     if isinstance(source, gpd.GeoDataFrame) and source.index.name not in source:
         is_named = source.index.name or source.index.dtype.kind == "O"
         source = source.reset_index(drop=not is_named)
-    types = (shape, f"Multi{shape}")
+    types = [prefix + each for each in re.split(", | or ", shape) for prefix in ("", "Multi")]
     table = read_shapes(source, kind, types).to_crs(crs)
     shapes = table.force_2d().where(table.geom_type.isin(types) & ~table.is_empty)
     tests = {
@@ -45,9 +48,11 @@ def read_features(source: Places, kind: str, shape: str, crs: Any) -> gpd.GeoDat
             shapes.bounds
         ).all(axis=1),
     }
-    if shape == "LineString":
-        tests[f"a {kind} has no length; give it two different points"] = shapes.length > 0
-        shapes = shapes.line_merge(directed=True)
+    is_line = shapes.geom_type.isin(["LineString", "MultiLineString"])
+    tests[f"a {kind} has no length; give it two different points"] = shapes.notna() & (
+        ~is_line | (shapes.length > 0)
+    )
+    shapes = shapes.where(~is_line, shapes.line_merge(directed=True))
     for fault, passes in tests.items():
         if not passes.any():
             raise ProductError(fault)

@@ -1,11 +1,9 @@
 """Standard errors of the speed, and of its mean over an area."""
 
-import warnings
 from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
-import rioxarray  # noqa: F401  (registers .rio)
 import xarray as xr
 
 #: Minimum speed, m/yr, to avoid division by zero.
@@ -51,30 +49,6 @@ def stated_length(velocity: xr.Dataset) -> float | None:
     """
     length = velocity.attrs.get(CORRELATION_LENGTH, 0)
     return float(length) if length > 0 else median_resolution(velocity)
-
-
-def mean_speed(velocity: xr.Dataset, length: float | None = None) -> tuple[float, float]:
-    """Compute the mean speed and its standard error in m/yr, for a correlation `length` in metres.
-
-    Noise makes speeds larger on average. Where they are not well above their error, average ``vx``
-    and ``vy`` instead.
-    """
-    measured = velocity.v.notnull()
-    if not measured.any():
-        message = "no pixel has a speed; check the selected coordinates and flags"
-        warnings.warn(message, stacklevel=2)
-    length = stated_length(velocity) if length is None else length
-    if length is None or not length > 0:
-        raise ValueError(
-            "the correlation length of the errors is unknown; pass it in metres, such as length=100"
-        )
-    if velocity.sizes["x"] < 2 or (velocity.rio.crs and not velocity.rio.crs.is_projected):
-        raise ValueError(
-            "the pixel size in metres is unknown; use a projected CRS and at least two columns"
-        )
-    spacing = abs(float(velocity.x[1] - velocity.x[0]))
-    sigma = velocity.v_error.where(measured).values
-    return float(velocity.v.mean()), error_of_mean(sigma, spacing, length).total
 
 
 def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float) -> MeanError:

@@ -107,7 +107,7 @@ def find_glacier(glacier: Place) -> FoundGlacier:
         glacier = ",".join(f"{degrees:f}" for degrees in glacier)
     if is_outline(glacier):
         return read_own_glacier(glacier, services, datetime.now())
-    text = _as_position(str(glacier).strip())
+    text = as_position(str(glacier).strip())
     _check_request(text)
     if not (services.inventory and services.inventory.glaciers):
         raise InventoryError(
@@ -154,7 +154,7 @@ def _read_around(outline: gpd.GeoDataFrame, inventory: Inventory) -> gpd.GeoData
     return rgi.read_within(inventory, box_around(outline.geometry, SURROUNDINGS))
 
 
-def _as_position(text: str) -> str:
+def as_position(text: str) -> str:
     """Write a GLIMS identifier, or degrees with hemispheres, as LON,LAT; other texts stay."""
     if match := GLIMS.fullmatch(text):
         east, north = int(match[1]) / 1000, int(match[2]) / 1000

@@ -4,6 +4,7 @@ The blocks have their motion in pixels per year. `Surface` turns it into velocit
 """
 
 import math
+from collections.abc import Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -16,6 +17,7 @@ from gdiv.base.parallel import load_in_task, side_by_side
 from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
 from gdiv.maps.products import layer_attributes
 from gdiv.maps.standard_errors import speed_error
+from gdiv.maps.trends import fit_trend, middle_years
 from gdiv.maps.years import with_years
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.sampling import pixel_grid
@@ -23,7 +25,7 @@ from gdiv.pixels.windows import Window, overlap, whole_of, within
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import Blend
 from gdiv.stack.blocks import Blocks
-from gdiv.stack.history import Period, Rate
+from gdiv.stack.history import Period
 from gdiv.stack.lakes import NEVER
 from gdiv.stack.notes import Departure
 from gdiv.stack.one_block import Block
@@ -120,10 +122,10 @@ def along_paths(velocity: Image, ice: Mask, travel: float, corner: Image) -> Ima
 
 RESOLUTION = {"units": "m", "long_name": "wavelength of which half the amplitude is kept"}
 CHANGE_ERROR = {"units": "meter/year", "long_name": "uncertainty that the years do not share"}
-#: Units and meaning of each rate of a `History`.
+#: Units and meaning of each rate.
 RATES = {
-    "v_trend": ("trend", "meter/year^2", "linear trend of the speed"),
-    "v_seasonal": ("cycle", "meter/year", "speed of summer minus that of winter"),
+    "v_trend": ("meter/year^2", "linear trend of the speed"),
+    "v_seasonal": ("meter/year", "speed of summer minus that of winter"),
 }
 
 
@@ -150,6 +152,8 @@ class Layers:
         each_year = (partial(self._year, span) for span in self._periods.spans)
         velocity, *found = side_by_side(self._mean, *each_year)
         years, departures = zip(*found, strict=True)
+        self._add_trend(velocity, years)
+        self._add_cycle(velocity)
         velocity = with_years(velocity, years)
         axes = {axis: (axis, values, layer_attributes(axis)) for axis, values in self._axes.items()}
         rows, columns = self._inner
@@ -168,24 +172,28 @@ class Layers:
         mean = self._to_velocity(motion)
         resolution = blend.lengths(lambda block: block.assessment.resolution) * surface.metres
         mean["resolution"] = (YX, np.where(surface.ice, resolution, np.nan), RESOLUTION)
-        for name in RATES:
-            self._add_rate(mean, name)
         return mean
 
-    def _add_rate(self, mean: xr.Dataset, name: str) -> None:
-        kind, units, text = RATES[name]
+    def _add_trend(self, mean: xr.Dataset, years: Sequence[xr.Dataset]) -> None:
+        """Fit a line to the trusted years of each pixel, as a series does."""
+        history = self._periods.history
+        shown = self._blend.mask(lambda block: block.cells.ice * history(block).shows_trend)
+        chosen = shown & is_trusted(mean["flags"])
+        speeds = [np.where(is_trusted(own["flags"]), own.v, np.nan)[chosen] for own in years]
+        errors = [own.v_change_error.values[chosen] for own in years]
+        times = middle_years(*([own[end].values for own in years] for end in ("start", "end")))
+        line = fit_trend(times, np.stack(speeds, -1), np.stack(errors, -1))
+        maps = np.full((2, *chosen.shape), np.nan, np.float32)
+        maps[:, chosen] = line.slope, line.error
+        _add_rate(mean, "v_trend", *maps)
 
-        def rate(block: Block) -> Rate:
-            return getattr(self._periods.history(block), kind)
-
-        carried = is_trusted(mean["flags"])
-        scale = np.where(carried, self._surface.metres, np.float32(np.nan))
-        value = scale * self._blend.lengths(lambda block: rate(block).value, shaped=True)
-        error = scale * self._blend.lengths(lambda block: rate(block).error, shaped=True)
+    def _add_cycle(self, mean: xr.Dataset) -> None:
+        history, lengths = self._periods.history, self._blend.lengths
+        scale = np.where(is_trusted(mean["flags"]), self._surface.metres, np.float32(np.nan))
+        value = scale * lengths(lambda block: history(block).cycle.value, shaped=True)
+        error = scale * lengths(lambda block: history(block).cycle.error, shaped=True)
         relative = mean.v_error.values / mean.v.values.clip(1e-6)
-        mean[name] = (YX, value, {"units": units, "long_name": text})
-        attributes = {"units": units, "long_name": f"uncertainty (1 sigma) of the {text}"}
-        mean[f"{name}_error"] = (YX, np.hypot(error, relative * value), attributes)
+        _add_rate(mean, "v_seasonal", value, np.hypot(error, relative * value))
 
     def _year(self, span: Span) -> tuple[xr.Dataset, Departure]:
         blend, periods = self._blend, self._periods
@@ -218,3 +226,10 @@ class Layers:
             y=float(self._axes["y"][rows].sum()),
             speed=float(np.nansum(year.v.values[self._inner][rows, columns])),
         )
+
+
+def _add_rate(mean: xr.Dataset, name: str, value: Image, error: Image) -> None:
+    units, text = RATES[name]
+    mean[name] = (YX, value, {"units": units, "long_name": text})
+    attributes = {"units": units, "long_name": f"uncertainty (1 sigma) of the {text}"}
+    mean[f"{name}_error"] = (YX, error, attributes)

@@ -25,6 +25,9 @@ ANNUAL_REACH = 60
 SEASONAL = 0.2
 #: Usual difference of a year from the mean speed of a glacier; warped scenes hide no more.
 YEARLY = 0.1
+#: Part of the solver's error of change that is noise of single years. Steady ice then has a
+#: significant trend in about one place of twenty; `bench/series.py` measures that on other seeds.
+INDEPENDENT = 0.7
 #: Blocks of which all cells enter the percentiles, at most a million; more blocks are thinned.
 SAMPLED_BLOCKS = 16
 
@@ -68,8 +71,8 @@ class Periods:
         self.lags = np.mean([each.lags for each in digests], 0)
         errors, weights, speeds = zip(*map(self._summarise, blocks), strict=True)
         # Blocks share the scenes, so their errors do not cancel.
-        *periods, trend, cycle = np.average(errors, 0, weights)
-        self.errors = Errors(np.array(periods), trend, cycle)
+        *periods, cycle = np.average(errors, 0, weights)
+        self.errors = Errors(np.array(periods), cycle)
         #: Longest vector of any period, pixels.
         self.longest = self.travel * max(speeds)
 
@@ -103,9 +106,16 @@ class Periods:
 
     def change_error(self, span: Span, block: Block) -> Image:
         """Estimate the error of the speed that one period does not share with the others."""
-        period = self.history(block).periods[span]
-        own = np.hypot(period.error * np.hypot(*block.velocity.T), period.extra_error)
-        return np.hypot(own, _hidden(block, period))
+        period, speed = self.history(block).periods[span], np.hypot(*block.velocity.T)
+        parts = (
+            INDEPENDENT * np.hypot(period.error * speed, _hidden(block, period)),
+            period.extra_error,
+            period.change * np.hypot(*block.assessment.sigma.T) / np.sqrt(2),
+            # The stack finds about half of a local change, and cannot tell where it lacks the rest.
+            period.local * speed,
+            np.full(len(speed), _typical(block, period.local * speed)),
+        )
+        return np.linalg.norm(parts, axis=0)
 
     def _average(self, block: Block, values: Callable[[Period], Any]) -> Image:
         """Average the periods that were measured, by their lengths."""
@@ -125,19 +135,27 @@ class Periods:
 
     def _summarise(self, block: Block) -> tuple[list[float], float, float]:
         """Errors of change of all ice of a block, their weight, and its largest speed."""
-        periods, trend, cycle = self.history(block)
-        errors = [each.mean_error for each in periods.values()]
+        periods, _, cycle = self.history(block)
+        speed = np.hypot(*block.velocity.T)
+        usual = _typical(block, speed) + 1e-9
+        sigma = _typical(block, np.hypot(*block.assessment.sigma.T) / np.sqrt(2))
+        errors = []
+        for each in periods.values():
+            lacks = _typical(block, each.local * speed), sigma * _typical(block, each.change)
+            errors.append(float(np.hypot(each.mean_error, np.hypot(*lacks) / usual)))
         weight = np.abs(block.velocity[block.cells.ice]).sum() + 1e-9
         fastest = max(np.abs(each.apply(block.velocity)).max() for each in periods.values())
-        return (
-            [*errors, trend.mean_error, cycle.mean_error],
-            weight,
-            block.findings.factor * fastest,
-        )
+        return [*errors, cycle.mean_error], weight, block.findings.factor * fastest
 
 
 def _moves(block: Block) -> Mask:
     return block.cells.ice & block.assessment.trusted
+
+
+def _typical(block: Block, values: Image) -> float:
+    """Root mean square of some values on the trusted ice; zero without any."""
+    chosen = values[_moves(block)]
+    return float(np.sqrt(np.mean(chosen**2))) if chosen.size else 0.0
 
 
 def _hidden(block: Block, period: Period) -> Image:

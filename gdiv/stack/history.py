@@ -1,20 +1,22 @@
-"""The velocity of each period of a block, its trend and its cycle, with errors of change.
+"""The velocity of each period of a block, and its cycle, with errors of change.
 
 An error of change leaves out what all periods share, which cancels in their differences.
 """
 
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.cells import CELL
 from gdiv.stack.events import Event
+from gdiv.stack.pairing import Pairs
 from gdiv.stack.seasons import Kind, Span
 from gdiv.stack.solver import Solution
 from gdiv.stack.speed_in_time import VARIATION, WHOLE
 from gdiv.stack.stillness import STAYING
-from gdiv.stack.support import CHECK_WINDOW, Support
+from gdiv.stack.support import CHECK_WINDOW, WINDOW_AREA, Support
 
 
 @dataclass(frozen=True)
@@ -46,6 +48,8 @@ class Period(NamedTuple):
     speed_factor: Image
     extra: Image  # (cells, 2); velocity of an event
     error: Image  # of the speed factor
+    change: Image  # its difference from the mean of the periods
+    local: Image  # the part of that which not all ice has
     extra_error: Image  # of the event
     warp: float  # false motion of warped scenes, which may hide a change
     mean_error: float  # of the speed factor of all ice
@@ -71,7 +75,7 @@ class History(NamedTuple):
     """Either the years or the summers of a block."""
 
     periods: dict[Span, Period]
-    trend: Rate  # pixels per year, per year
+    shows_trend: bool  # a line through the periods would not mostly repeat the prior
     cycle: Rate  # summer minus winter, pixels per year
 
 
@@ -111,6 +115,8 @@ def trace_history(
             speed_factor=factor,
             extra=event.extra,
             error=speed_factor.error(change).astype(np.float32),
+            change=(speed_factor.amounts @ change).astype(np.float32),
+            local=((speed_factor.amounts - speed_factor.whole.amounts) @ change).astype(np.float32),
             extra_error=event.error,
             warp=float(warp / np.ptp(timeline.ends(span)).clip(0.1)),
             mean_error=float(
@@ -125,13 +131,7 @@ def trace_history(
     times = np.array([timeline.ends(span).mean() for span in spans])
     times = (times - np.average(times, weights=seen)) * (seen > 1)
     slope = times / (times @ times) if np.sum(seen > 1) > 1 else 0 * times
-    trend = _rate(state, slope @ speed_factors)
-    for weight, period in zip(slope.tolist(), periods.values(), strict=True):
-        usual = state.velocity * period.speed_factor[:, None]
-        trend.value[:] += weight * (np.hypot(*(usual + period.extra).T) - np.hypot(*usual.T))
-        trend.error[:] = np.hypot(trend.error, weight * np.hypot(period.extra_error, period.warp))
-    unsure = np.linalg.norm(slope * [events.get(span, calm).error.sum() for span in spans])
-    trend = trend._replace(mean_error=float(np.hypot(trend.mean_error, unsure / total_speed)))
+    shows_trend = _is_carried(state, slope @ speed_factors)
     summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)
     cycle = _rate(state, (timeline.kinds == Kind.CYCLE) + summers)
     cycle.error[:] = np.hypot(
@@ -146,18 +146,22 @@ def trace_history(
     )
     for event in events.values():
         cycle.value[event.measured | event.doubted] = np.nan
-    return History(periods, trend, cycle)
+    return History(periods, shows_trend, cycle)
+
+
+def _is_carried(state: Solution, weights: Series) -> bool:
+    """Check that the images determine a weighted sum of the modes, and not the prior."""
+    speed_factor = state.speed_factor
+    spread = np.linalg.norm(WHOLE[speed_factor.is_adrift, speed_factor.timeline.kinds] * weights)
+    error = speed_factor.whole.variance(weights)[0] ** 0.5
+    amount = abs(speed_factor.whole.amounts[0] @ weights)
+    return bool(0 < error < max(STATING.carried * spread, amount / 3))
 
 
 def _rate(state: Solution, weights: Series) -> Rate:
     """Turn a weighted sum of the modes into a change of the speed."""
     speed_factor = state.speed_factor
-    spread = np.linalg.norm(WHOLE[speed_factor.is_adrift, speed_factor.timeline.kinds] * weights)
-    error = speed_factor.whole.variance(weights)[0] ** 0.5
-    is_carried = (
-        0 < error < max(STATING.carried * spread, abs(speed_factor.whole.amounts[0] @ weights) / 3)
-    )
-    speed = np.hypot(*state.velocity.T) * (1 if is_carried else np.nan)
+    speed = np.hypot(*state.velocity.T) * (1 if _is_carried(state, weights) else np.nan)
     value, errors = (
         speed * np.array([speed_factor.amounts @ weights, speed_factor.error(weights)])
     ).astype("f4")
@@ -184,12 +188,27 @@ def _count_pairs(span: Span, counts: dict[Span, Image]) -> Image:
 def _is_missed(state: Solution, support: Support, span: Span) -> Mask:
     """Find where the pairs of a period support its motion far less than those of others do."""
     stack, cells = state.stack, state.stack.cells
-    own = [pair for pair in stack.pairs if stack.span_of(pair) == span]
     if span in stack.tied_spans:
         return cells.ice
-    lags = {pair.lag for pair in own}
-    alike = [pair for pair in stack.pairs if pair.lag in lags]
-    share = np.sqrt(support.count(own) / (support.count(alike) + 1e-6))
-    scores = np.column_stack([support.score(own), share * support.score(alike)])
-    found, expected = cells.smooth(scores, CHECK_WINDOW).T
-    return cells.ice & (expected > STATING.expected) & (found < STATING.missed * expected)
+
+    def score(pairs: Pairs) -> Image:
+        """Score some pairs, and compute what all pairs of their lags let one expect of them."""
+        lags = {pair.lag for pair in pairs}
+        alike = [pair for pair in stack.pairs if pair.lag in lags]
+        share = np.sqrt(support.count(pairs) / (support.count(alike) + 1e-6))
+        return np.column_stack([support.score(pairs), share * support.score(alike)])
+
+    def falls_short(found: Any, expected: Any) -> Any:
+        return (expected > STATING.expected) & (found < STATING.missed * expected)
+
+    # 1. Test each place.
+    own = [pair for pair in stack.pairs if stack.span_of(pair) == span]
+    found, expected = cells.smooth(score(own), CHECK_WINDOW).T
+
+    # 2. Few scenes cannot show a lack in any one place, but they can on all ice together. Longer
+    # pairs count too: they bridge a summer of snow or cloud, but not a surge.
+    ends = {pair: stack.span_of(pair) for pair in stack.pairs}
+    across = [pair for pair, (first, last) in ends.items() if first <= span[0] < span[1] <= last]
+    windows = max(cells.ice.sum() * CELL**2 / WINDOW_AREA, 1)
+    is_missed = falls_short(*np.sqrt(windows) * score(across or own)[cells.ice].mean(0))
+    return cells.ice & (falls_short(found, expected) | is_missed & (found < STATING.expected))

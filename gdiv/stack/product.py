@@ -16,6 +16,7 @@ from gdiv.base.home import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
 from gdiv.base.safe_writing import write_result
+from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.maps.export import is_own_store
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
 from gdiv.maps.products import CF_ATTRIBUTES
@@ -54,7 +55,7 @@ from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, with
 NAMED = 0.03
 #: Maps of the mean, and of each year, on which the statements about the whole stack rest.
 JUDGED = ("flags", "v", "vx", "vy", "v_error", "v_trend", "v_trend_error", "v_seasonal")
-JUDGED_YEARLY = ("v", "count")
+JUDGED_YEARLY = ("v", "count", "flags")
 
 
 def velocity_from_stack(
@@ -233,13 +234,14 @@ class SolvedStack:
         by_year = dict(zip(list_years(velocity), departures, strict=True))
         pixels = int(np.count_nonzero(self._ice))
         findings = self.periods.findings
-        velocity = with_change(velocity, self.periods.errors, self.periods.timeline.summer)
+        spacing = self.cube.attrs["spacing"]
+        area = pixels * spacing**2 / SQUARE_METRES_PER_KM2
+        velocity = with_change(velocity, self.periods.errors, self.periods.timeline.summer, area)
         velocity = velocity.assign_attrs(self._attributes)
         if all(each.is_still for each in findings):
             velocity.attrs |= state_stillness(velocity)
         hidden = self.blocks.losses.hidden / self.blocks.losses.ice
         velocity.attrs["verdict"] = give_verdict(velocity, self._max_speed, hidden)
-        spacing = self.cube.attrs["spacing"]
         notes = collect_notes(velocity, findings, self._max_speed, by_year, pixels, spacing)
         notes += [] if velocity.attrs["verdict"] else name_hidden_ice(hidden)
         return velocity.assign_attrs(notes="\n".join(notes + self._lacks))

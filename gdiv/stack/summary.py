@@ -9,8 +9,9 @@ from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
 from gdiv.maps.areas import states_change
 from gdiv.maps.flags import describe_doubts, has_flag, share_flagged
-from gdiv.maps.headline import Headline, format_value
+from gdiv.maps.headline import Headline
 from gdiv.maps.periods import PART_OF_YEAR
+from gdiv.maps.rounding import format_value
 from gdiv.maps.summaries import UNITS, format_ground, summarise_speeds
 from gdiv.maps.years import join_years, upgrade
 from gdiv.stack.cross_validation import FOLDS

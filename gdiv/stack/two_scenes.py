@@ -9,6 +9,7 @@ import xarray as xr
 
 from gdiv.base.errors import InputError
 from gdiv.maps import tiled
+from gdiv.maps.areas import AVERAGED_AREA
 from gdiv.maps.export import STORE
 from gdiv.maps.flags import flag_pixels, has_flag
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
@@ -182,7 +183,7 @@ def _solve_mean(cube: xr.Dataset, settings: Settings, max_speed: float | None) -
         store = Path(scratch) / STORE if is_large else None
         stack = solve_cube(cube, settings, max_speed=max_speed, store=store)
         velocity = stack[LAYERS].load()
-    for name in (PERIODS, "change", "seasons", "months", "relative_trend", "relative_trend_error"):
+    for name in (PERIODS, AVERAGED_AREA, "change", "seasons", "months"):
         velocity.attrs.pop(name, None)
     return velocity
 

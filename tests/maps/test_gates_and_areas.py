@@ -9,8 +9,8 @@ import gdiv
 from gdiv.maps.field import ProductError
 
 GATE = line((0, -450), (0, 450))
-#: Mean speed times width times a thickness of 100 m.
-FLUX = 40 * 600 * 100
+#: Mean speed times width times a thickness of 100 m, and the default depth factor.
+FLUX = 0.9 * 40 * 600 * 100
 
 
 def test_the_flux_does_not_depend_on_the_course_of_a_gate(tmp_path):
@@ -28,11 +28,9 @@ def test_the_flux_does_not_depend_on_the_course_of_a_gate(tmp_path):
 
 
 def test_each_year_has_a_flux_with_the_errors_of_velocity_and_thickness():
-    table = gdiv.annual_velocity(with_years(make_channel())).gdiv.flux(GATE, 125, 25, 0.8)
+    table = gdiv.annual_velocity(with_years(make_channel())).gdiv.flux(GATE, 112.5, 22.5, 0.8)
     np.testing.assert_allclose(table.flux / FLUX, [1.2, 1, 0.8], rtol=0.003)
-    np.testing.assert_allclose(
-        table.flux_error, np.hypot(2 * 600 * 100, table.flux / 5), rtol=0.003
-    )
+    np.testing.assert_allclose(table.flux_error, np.hypot(2 * 600 * 90, table.flux / 5), rtol=0.003)
     assert list(table.year) == [2021, 2022, 2023]
 
 
@@ -59,7 +57,7 @@ def test_a_small_gap_raises_the_error_and_a_wide_one_leaves_no_flux():
     channel.vx[47:53] = np.nan
     row = channel.gdiv.flux(GATE, 100).iloc[0]
     assert (row.flux, row.covered) == pytest.approx((FLUX, 0.9), rel=0.003)
-    assert row.flux_error == pytest.approx(100 * (2 * 600 + 50 * 60), rel=0.01)
+    assert row.error_from_velocity == pytest.approx(90 * (2 * 600 + 50 * 60), rel=0.01)
     channel.vx[40:60] = np.nan
     with pytest.warns(UserWarning, match="no flux for gate 1"):
         assert np.isnan(channel.gdiv.flux(GATE, 100).flux[0])
@@ -80,10 +78,11 @@ def test_a_wrong_argument_states_its_fix(arguments, message):
         make_channel().gdiv.flux(*arguments)
 
 
-def test_a_mean_counts_only_the_ice_and_states_its_gaps_and_doubts():
+def test_a_mean_counts_only_the_trusted_ice_and_states_its_gaps_and_doubts():
     channel = make_channel()
     channel.vx[:, 100:125] = np.nan
     channel["flags"][:, 125:150] |= 1024
+    channel.vx[:, 125:150] = 0
     row = channel.gdiv.area_means(line((0, -900), (2000, 900)).envelope).iloc[0]
     found = row[["v", "vx", "area", "covered", "doubted"]].tolist()
     assert found == pytest.approx([40, 40, 0.6, 0.75, 1 / 3], rel=0.002)
@@ -98,4 +97,14 @@ def test_the_errors_of_a_stack_cancel_only_beyond_its_resolution():
     whole = stack.gdiv.area_means().iloc[0]
     assert 0.6 < whole.v_error < 1
     ice = stack.where(abs(stack.y - CENTRE[1]) < 300)
-    assert ice.gdiv.mean_speed() == pytest.approx((whole.v, whole.v_error), rel=1e-3)
+    masked = ice.gdiv.area_means().iloc[0]
+    assert (masked.v, masked.v_error) == pytest.approx((whole.v, whole.v_error), rel=1e-3)
+
+
+def test_the_default_flux_covers_ice_that_slides_and_ice_that_does_not():
+    channel = make_channel()
+    row = channel.gdiv.flux(GATE, 100).iloc[0]
+    for factor in (0.8, 1):
+        known = channel.gdiv.flux(GATE, 100, depth_factor=factor).iloc[0]
+        assert abs(row.flux - known.flux) == pytest.approx(row.error_from_sliding, rel=1e-3)
+        assert known.error_from_sliding == 0 and row.flux_error > row.error_from_sliding

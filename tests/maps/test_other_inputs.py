@@ -9,11 +9,11 @@ from known_flow import CENTRE, line, make_channel, with_years
 
 import gdiv
 from gdiv.maps.field import ProductError
-from gdiv.maps.headline import format_area, format_value
+from gdiv.maps.rounding import format_area, format_value
 from gdiv.stack.product import InputError
 
 GATE = line((0, -400), (0, 400))
-FLUX = 40 * 600 * 100
+FLUX = 0.9 * 40 * 600 * 100
 
 
 def level(velocity, metres):

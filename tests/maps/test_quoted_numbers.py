@@ -17,8 +17,8 @@ from gdiv.study.stored.output_folder import write_outputs
 from gdiv.study.stored.replaced import Replaced
 
 GATE = line((0, -450), (0, 450))
-FLUX = 40 * 600 * 100
-ERRORS = Errors(np.full(3, 0.01), 0.005, 0.1)
+FLUX = 0.9 * 40 * 600 * 100
+ERRORS = Errors(np.full(3, 0.01), 0.1)
 
 
 def make_map(value, **attributes):
@@ -32,7 +32,7 @@ def test_every_doubt_counts_in_the_mean_the_years_and_the_verdict(doubt):
     for name in ("v", "vx"):
         channel[name][:, :100] = 0
     channel["flags"][:, :100] |= FLAGS[doubt]
-    stack = with_change(with_years(channel), ERRORS, 0.3)
+    stack = with_change(with_years(channel), ERRORS, 0.3, 1.2)
     headline = find_headline(Field(stack))
     series = gdiv.annual_velocity(stack).glacier_speed
     assert (headline.speed, float(series.mean())) == pytest.approx((40, 40), abs=0.1)
@@ -42,9 +42,8 @@ def test_every_doubt_counts_in_the_mean_the_years_and_the_verdict(doubt):
 
 def test_a_change_is_given_in_metres_and_in_per_cent_of_the_first_year():
     stack = with_years(make_channel(), {2021: 1.6, 2022: 1.0, 2023: 0.4})
-    stack.v_2021[:] = 1.4 * stack.v  # no year is a peak
-    change = with_change(stack, ERRORS, 0.3).change
-    assert "48.0 ± 0.4 m/yr" in change and "75 % of the speed in 2021" in change
+    change = with_change(stack, ERRORS, 0.3, 1.2).change
+    assert "48.0 ± 0.6 m/yr" in change and "75 % of the speed in 2021" in change
 
 
 def test_a_hidden_middle_widens_the_error_of_its_year_but_keeps_its_mean():
@@ -55,7 +54,8 @@ def test_a_hidden_middle_widens_the_error_of_its_year_but_keeps_its_mean():
         means = gdiv.annual_velocity(stack).gdiv.area_means()
     assert means.v.values == pytest.approx([48, 40, 32], abs=0.1)
     assert means.v_error[2] > 1.5 * means.v_error[0]
-    assert with_change(stack, ERRORS, 0.3).relative_trend_error > 0.02
+    stated = gdiv.annual_velocity(with_change(stack, ERRORS, 0.3, 1.2))
+    assert stated.glacier_speed_error[2] > 3 * stated.glacier_speed_error[0]
 
 
 def test_large_pixels_keep_the_margins():

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+import shapely
 
 import gdiv
 from gdiv.stack.seasons import Kind, Timeline
@@ -66,6 +67,27 @@ def test_the_years_of_a_faint_surge_are_found_or_flagged():
     silent = (abs(years.v - true) > np.maximum(3 * years.v_error, 0.2 * true)) & (years.flags == 0)
     assert silent.values[:, cube.glacier].mean() < 0.05
     assert np.nanmean(years.v[2].values[cube.glacier]) > 0.6 * true[2][cube.glacier].mean()
+
+
+def test_a_surge_that_few_scenes_cannot_find_is_not_called_steady():
+    options = {"life": 2.6, "standing": 0.6, "noise": 1.3, "snow": 0.55, "half_width": 38}
+    tongue = Tongue(seed=232, speed=2.7, surge=5.5, summers=6, scenes=3, angle=2.8, **options)
+    with pytest.warns(UserWarning):
+        velocity = gdiv.velocity_from_stack(tongue.render())
+        series = velocity.gdiv.series().set_index("year")
+    assert not (series.value[[2019, 2020]] < 2 * series.value[2022]).any()
+    assert series.value[[2018, 2021, 2022]].notna().all()
+
+
+def test_the_summary_the_map_of_the_trend_and_a_series_agree():
+    velocity = solve(seed=5, trend=-0.08)
+    whole = velocity.gdiv.series()
+    assert velocity.change.startswith(whole.change[0]) and whole.significant[0]
+    pixel = velocity.isel(x=88, y=64)
+    row = velocity.gdiv.series(shapely.Point(pixel.x, pixel.y)).iloc[0]
+    stated = pixel[["v_2018", "v_change_error_2018", "v_trend", "v_trend_error"]].to_dataarray()
+    found = row[["value", "change_error", "trend", "trend_error"]]
+    assert list(found) == pytest.approx(stated.values, rel=1e-3)
 
 
 class Pulsing(Tongue):

@@ -223,7 +223,7 @@ def test_a_masked_velocity_keeps_its_crs(velocity, tmp_path):
 
 def test_the_mean_speed_of_an_area_has_an_error(velocity):
     middle = velocity.isel(MIDDLE)
-    mean, error = middle.gdiv.mean_speed(length=50)
+    mean, error = middle.gdiv.area_means(length=50).loc[0, ["v", "v_error"]]
     assert mean == pytest.approx(np.hypot(30, 10), abs=0.5)
     assert 0 < error < float(middle.v_error.mean())
 

@@ -3,6 +3,7 @@
 import numpy as np
 import xarray as xr
 
+from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.maps.field import find_ice
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.tiled import blank_of, list_maps
@@ -28,7 +29,8 @@ def cut_out(velocity: xr.Dataset, ice: Mask, summer: float) -> xr.Dataset:
     notes = [f"on this glacier or those it touches, {n}" for n in own.attrs["notes"].splitlines()]
     own.attrs = {name: value for name, value in own.attrs.items() if name not in RATES + MONTHLY}
     own.attrs |= {"verdict": give_verdict(own, None), "notes": "\n".join(notes)}
-    return with_change(own, errors, summer)
+    pixel = abs(np.prod(own.rio.resolution())) / SQUARE_METRES_PER_KM2
+    return with_change(own, errors, summer, pixel * find_ice(own).sum())
 
 
 def _bound_errors(velocity: xr.Dataset, ice: Mask) -> Errors:
@@ -40,4 +42,4 @@ def _bound_errors(velocity: xr.Dataset, ice: Mask) -> Errors:
         return relative_to_speed(layer.values[trusted], speed)
 
     periods = np.array([relative(year.v_change_error) for year in each_year(velocity)])
-    return Errors(periods, relative(velocity.v_trend_error), relative(velocity.v_seasonal_error))
+    return Errors(periods, relative(velocity.v_seasonal_error))

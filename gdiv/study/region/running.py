@@ -20,7 +20,7 @@ from gdiv.base.errors import counted
 from gdiv.base.installation import environment
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
-from gdiv.maps.headline import format_value
+from gdiv.maps.rounding import format_value
 from gdiv.stack import blocks
 from gdiv.study.opening import open_study
 from gdiv.study.region.atlas import write_atlas

@@ -36,7 +36,7 @@ OPTION = "-o"
 #: The year in the default name of an export.
 DATED = re.compile(r"-\d{4}")
 #: Default names of the files of ``gdiv series``.
-SERIES = ("series.csv", "series.png")
+SERIES = ("series.csv", "series.png", "series.svg")
 
 
 @contextmanager

@@ -1,0 +1,149 @@
+"""The speed or the flux of each year at points, in polygons and through gates, with its trend."""
+
+from typing import Any
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import shapely
+import xarray as xr
+
+from gdiv.base.errors import listed
+from gdiv.maps.areas import ALL_ICE, IN_DOUBT, Row, average_shapes, warn_of_hidden_ice
+from gdiv.maps.field import ProductError
+from gdiv.maps.flags import HALF
+from gdiv.maps.gates import Column, cross_gates
+from gdiv.maps.periods import PART_OF_YEAR
+from gdiv.maps.shapes import CHECK_PLACE, tabulate_features
+from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
+from gdiv.maps.trends import Change, judge_change
+from gdiv.maps.years import annual_velocity
+
+#: Kind of a feature, by the dimensions of its shape.
+KINDS = {0: "point", 1: "gate", 2: "area"}
+#: Unit of each quantity.
+UNITS = {"speed": "m/yr", "flux": "m³/yr"}
+COLUMNS = [
+    "name", "kind", "year", "start", "end", "quantity", "unit", "value", "error", "change_error",
+    "doubted", "hidden", *Change._fields, "reason",
+]  # fmt: skip
+#: Pixels that are read around the features: more than half of the longest vector.
+MARGIN = 100
+
+
+def compute_series(
+    velocity: xr.Dataset, features: gpd.GeoDataFrame | None, column: Column | None = None
+) -> pd.DataFrame:
+    """Tabulate each year of each feature, or of all ice; with a `column`, gates have a flux."""
+    if features is None:
+        features = gpd.GeoDataFrame({"name": [ALL_ICE]}, geometry=[None])
+        years, kinds = _years_of(velocity), pd.Series(["area"])
+        periods = [[_of_area(row)] for (row,) in average_shapes(years, None)]
+    else:
+        years = _years_of(_around(velocity, features))
+        kinds = pd.Series(shapely.get_dimensions(features.geometry.array)).map(KINDS)
+        periods = _measure(years, list(features.geometry), kinds == "gate", column)
+    if column and not (kinds == "gate").any():
+        raise ProductError("a thickness needs a gate; pass a line across the ice, or no thickness")
+    if not any("value" in row for rows in periods for row in rows):
+        raise ProductError(f"{listed(features.name)} does not lie on the ice; {CHECK_PLACE}")
+
+    # The rows go period by period, as in the other tables, until each feature has its change.
+    features = features.assign(name=_number_namesakes(features.name))
+    rows = [row | {"kind": kind} for rows in periods for row, kind in zip(rows, kinds, strict=True)]
+    table = tabulate_features(rows, features, "no value for")
+    table = table.reindex(columns=list(dict.fromkeys([*COLUMNS, *table])))
+    table["quantity"] = np.where((table.kind == "gate") & bool(column), "flux", "speed")
+    table["unit"] = table.quantity.map(UNITS)
+    warn_of_hidden_ice(table[table.value.notna()])
+    judged = [_with_change(own) for _, own in table.groupby("name", sort=False)]
+    table = pd.concat(judged, ignore_index=True)
+    marks = {name: years.attrs[name] for name in (PART_OF_YEAR, "synthetic") if name in years.attrs}
+    return table.assign(**marks)
+
+
+def _years_of(velocity: xr.Dataset) -> xr.Dataset:
+    years = annual_velocity(velocity)
+    if "year" in years.dims:
+        return years
+    return years.expand_dims("year").assign_coords(
+        {name: ("year", [years[name].values]) for name in ("start", "end")}
+    )
+
+
+def _around(velocity: xr.Dataset, features: gpd.GeoDataFrame) -> xr.Dataset:
+    """Select the part of a map that the features need, so that little of a large store is read."""
+    west, south, east, north = features.total_bounds
+    window = {}
+    for axis, (low, high) in {"x": (west, east), "y": (south, north)}.items():
+        first, last = np.sort([abs(velocity[axis].values - end).argmin() for end in (low, high)])
+        window[axis] = slice(max(first - MARGIN, 0), last + MARGIN + 1)
+    # The errors of a mean must not depend on the other features.
+    has_areas = (shapely.get_dimensions(features.geometry.array) == 2).any()
+    length = stated_length(velocity) if has_areas else None
+    return velocity.isel(window).assign_attrs({CORRELATION_LENGTH: length} if length else {})
+
+
+def _measure(
+    years: xr.Dataset, shapes: list[Any], is_gate: pd.Series, column: Column | None
+) -> list[list[Row]]:
+    """Make the row of each shape in each year."""
+    periods: list[list[Row]] = [[{}] * len(shapes) for _ in range(years.sizes["year"])]
+    gates, others = np.flatnonzero(is_gate), np.flatnonzero(~is_gate)
+    if others.size:
+        averages = average_shapes(years, [shapes[n] for n in others])
+        for rows, means in zip(periods, averages, strict=True):
+            for n, mean in zip(others, means, strict=True):
+                rows[n] = _of_area(mean)
+    if gates.size:
+        crossings = cross_gates(years, [shapes[n] for n in gates], column or Column(1.0, 0.0, 1.0))
+        for rows, fluxes in zip(periods, crossings, strict=True):
+            for n, flux in zip(gates, fluxes, strict=True):
+                rows[n] = _of_gate(flux, as_speed=not column)
+    return periods
+
+
+def _of_area(mean: Row) -> Row:
+    row = {name: mean[name] for name in ("year", "start", "end", "reason")}
+    if "v" not in mean:
+        return row
+    return row | {
+        "value": mean["v"],
+        "error": mean["v_error"],
+        "change_error": mean["v_change_error"],
+        "doubted": _share_unsure(mean),
+        "hidden": mean["hidden"],
+    }
+
+
+def _of_gate(flux: Row, as_speed: bool) -> Row:
+    """Give the flux, or divide that through a thickness of one metre by the width."""
+    row = {name: flux[name] for name in ("year", "start", "end", "reason")}
+    if "flux" not in flux:
+        return row
+    scale = 1 / flux["width"] if as_speed else 1
+    if flux["doubted"] > HALF:
+        row["reason"], scale = IN_DOUBT, np.nan
+    return row | {
+        "value": scale * flux["flux"],
+        "error": scale * flux["flux_error"],
+        "change_error": scale * flux["flux_change_error"],
+        "doubted": _share_unsure(flux),
+        "hidden": np.nan,
+    }
+
+
+def _share_unsure(row: Row) -> float:
+    """Share of the ice of a feature that has no trusted vector."""
+    return float(1 - row["covered"] * (1 - np.nan_to_num(row["doubted"])))
+
+
+def _number_namesakes(names: pd.Series) -> pd.Series:
+    """Tell features of one name apart, such as ``A`` and ``A (2)``."""
+    names = names.astype(str)
+    numbers = names.groupby(names).cumcount() + 1
+    return names.where(numbers == 1, names + " (" + numbers.astype(str) + ")")
+
+
+def _with_change(rows: pd.DataFrame) -> pd.DataFrame:
+    return rows.assign(**judge_change(rows, rows.unit.iloc[0])._asdict())

@@ -1,0 +1,179 @@
+"""Series of a channel that slows by a known amount."""
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import pytest
+from known_flow import line, make_channel, point, with_years
+
+import gdiv
+from gdiv.maps.areas import AVERAGED_AREA
+from gdiv.maps.field import ProductError
+from gdiv.maps.flags import FLAGS
+from gdiv.maps.trends import fit_trend, judge_change
+
+GATE = line((0, -450), (0, 450))
+LOWER_HALF = line((0, -900), (2000, 900)).envelope
+STEADY = {2021: 1.0, 2022: 1.0, 2023: 1.0}
+
+
+@pytest.fixture
+def stack():
+    return with_years(make_channel()).assign_attrs({AVERAGED_AREA: 1.2})
+
+
+def in_degrees(shape):
+    return gpd.GeoSeries([shape], crs=32632).to_crs(4326)[0]
+
+
+def test_points_polygons_and_gates_of_one_file_give_one_table(stack, tmp_path):
+    shapes = [point(0, 5), LOWER_HALF, GATE]
+    places = gpd.GeoDataFrame(
+        {"Name": list("abc"), "team": list("xyz")}, geometry=shapes, crs=32632
+    )
+    places.to_crs(4326).to_file(tmp_path / "places.geojson")
+    table = stack.gdiv.series(tmp_path / "places.geojson")
+    assert list(table.name) == list("aaabbbccc") and list(table.year) == [2021, 2022, 2023] * 3
+    assert list(table.kind[::3]) == ["point", "area", "gate"] and list(table.team[::3]) == list(
+        "xyz"
+    )
+    assert list(table.value) == pytest.approx([60, 50, 40, 48, 40, 32, 48, 40, 32], abs=0.1)
+    assert list(table.trend[::3]) == pytest.approx([-10, -8, -8], abs=0.05)
+    assert (
+        table.significant.all() and table.unseen.isna().all() and (table.synthetic == "true").all()
+    )
+    assert table.change[0].startswith("slowed by 20.0 ± 1.4 m/yr from 2021 to 2023")
+    assert (table.start[0], table.end[0]) == (
+        pd.Timestamp("2020-08-15"),
+        pd.Timestamp("2021-08-15"),
+    )
+
+
+def test_a_series_has_the_numbers_of_the_other_methods(stack):
+    annual = gdiv.annual_velocity(stack)
+    means, series = annual.gdiv.area_means(LOWER_HALF), stack.gdiv.series(LOWER_HALF)
+    np.testing.assert_allclose(
+        series[["value", "error", "change_error"]], means[["v", "v_error", "v_change_error"]], 1e-4
+    )
+    flux, series = annual.gdiv.flux(GATE, 100), stack.gdiv.series(GATE, thickness=100)
+    np.testing.assert_allclose(
+        series[["value", "error", "change_error"]],
+        flux[["flux", "flux_error", "flux_change_error"]],
+    )
+    assert series.unit[0] == "m³/yr" and "million m³/yr" in series.change[0]
+    whole = stack.gdiv.series()
+    np.testing.assert_allclose(whole.value, annual.glacier_speed, 1e-4)
+    np.testing.assert_allclose(whole.change_error, annual.glacier_speed_error, 1e-3)
+
+
+def test_errors_of_change_cancel_as_an_area_fills_the_glacier_but_not_a_clipped_map(stack):
+    assert stack.gdiv.series(point(0, 0)).change_error[0] == pytest.approx(1, abs=0.001)
+    half = np.sqrt((1 + 0.5**2) / 2)
+    assert stack.gdiv.series(LOWER_HALF).change_error[0] == pytest.approx(half, abs=0.001)
+    clipped = stack.isel(x=slice(100, None))
+    assert clipped.gdiv.series().change_error[0] == pytest.approx(half, abs=0.001)
+
+
+def test_the_errors_of_thickness_and_sliding_are_shared_by_all_years(stack):
+    exact = stack.gdiv.series(GATE, thickness=100, depth_factor=0.9)
+    unsure = stack.gdiv.series(GATE, thickness=100, thickness_error=30)
+    np.testing.assert_allclose(unsure.change_error, exact.change_error)
+    assert (unsure.error > 4 * exact.error).all() and unsure.significant.all()
+
+
+def test_a_gate_in_the_other_direction_has_slowed_too(stack):
+    assert stack.gdiv.series(GATE.reverse()).change[0].startswith("slowed by 16.0")
+
+
+def test_steady_ice_states_the_change_that_could_go_unseen():
+    row = with_years(make_channel(), STEADY).gdiv.series(point(0, 0)).iloc[0]
+    assert not row.significant and row.unseen == pytest.approx(2 * np.sqrt(2), rel=0.01)
+    assert "less than 2.8 m/yr" in row.change
+
+
+def test_ice_that_one_year_doubts_is_no_change():
+    stack = with_years(make_channel(), STEADY)
+    stack["vx_2023"][40:60] = 500
+    stack["flags_2023"][40:60] |= FLAGS["filled"]
+    with pytest.warns(UserWarning, match="hidden in 2023"):
+        table = stack.gdiv.series(LOWER_HALF)
+    assert list(table.value) == pytest.approx([40] * 3, abs=0.1) and not table.significant.any()
+    assert list(table.doubted) == pytest.approx([0, 0, 1 / 3])
+    assert table.change_error[2] > 1.5 * table.change_error[0]
+    gate = stack.gdiv.series(GATE)
+    assert not gate.significant.any(), "a gate keeps such vectors, and adds them to its error"
+
+
+@pytest.mark.parametrize("place", [point(0, 0), LOWER_HALF, GATE], ids=["point", "area", "gate"])
+def test_a_year_that_is_mostly_in_doubt_has_no_value(stack, place):
+    stack["flags_2022"][:70] |= FLAGS["filled"]
+    with pytest.warns(UserWarning, match="in doubt"):
+        table = stack.gdiv.series(place)
+    assert list(table.value.isna()) == [False, True, False] and table.doubted[1] > 0.5
+    assert table.change[0].endswith("nothing is known of 2022")
+
+
+def test_a_surge_is_no_trend():
+    row = with_years(make_channel(), {2021: 1, 2022: 4, 2023: 1}).gdiv.series().iloc[0]
+    assert row.significant and row.change.startswith("not steady: 160.0 m/yr in 2022")
+
+
+def test_selected_years_have_their_own_trend(stack):
+    annual = gdiv.annual_velocity(stack)
+    assert "from 2022 to 2023" in annual.sel(year=[2022, 2023]).gdiv.series().change[0]
+    one = annual.sel(year=2021).gdiv.series(point(0, 0))
+    assert list(one.year) == [2021] and np.isnan(one.trend[0]) and not one.significant[0]
+
+
+def test_positions_may_be_degrees_or_a_table(stack, tmp_path):
+    lon, lat = in_degrees(point(0, 5)).coords[0]
+    (tmp_path / "sites.csv").write_text(
+        f"Site;Longitude;Latitude\nA;{lon};{lat}\n".replace(".", ",")
+    )
+    table = pd.DataFrame({"lon": [lon], "lat": [lat]})
+    for where in ((lon, lat), [(lon, lat)], f"{lat}N {lon}E", tmp_path / "sites.csv", table):
+        assert list(stack.gdiv.series(where).value) == pytest.approx([60, 50, 40], abs=0.1)
+    with pytest.raises(ProductError, match="longitude first"):
+        stack.gdiv.series((lat, lon))
+
+
+def test_a_place_off_the_ice_keeps_its_rows_and_namesakes_are_numbered(stack):
+    places = gpd.GeoDataFrame(
+        {"name": ["A"] * 3}, geometry=[point(0, 0), point(0, 450), None], crs=32632
+    )
+    with pytest.warns(UserWarning, match="no value for A"):
+        table = stack.gdiv.series(places)
+    assert list(table.name[::3]) == ["A", "A (2)", "A (3)"]
+    assert list(table.value[::3].isna()) == [False, True, True]
+
+
+@pytest.mark.parametrize(
+    ("where", "options", "message"),
+    [
+        (point(0, 450), {}, "does not lie on the ice"),
+        (point(90_000, 0), {}, "does not lie on the ice"),
+        ((680_000, 5_100_000), {}, "shapely.Point"),
+        (point(0, 0), {"thickness": 100}, "needs a gate"),
+        ([], {}, "empty"),
+        ("missing.gpkg", {}, "could not be read"),
+    ],
+)
+def test_a_wrong_place_states_its_fix(stack, where, options, message):
+    with pytest.raises(ValueError, match=message):
+        stack.gdiv.series(where, **options)
+
+
+@pytest.mark.parametrize("years", [2, 3, 8])
+def test_noise_has_a_trend_in_about_one_case_of_twenty(years):
+    rng = np.random.default_rng(years)
+    errors = rng.uniform(0.5, 2, (4000, years))
+    trend = fit_trend(np.arange(years), 40 + errors * rng.normal(size=errors.shape), errors)
+    assert 0.02 < np.mean(abs(trend.slope) > 2 * trend.error) < 0.06
+    assert trend.is_uneven.mean() < 0.005
+
+
+def test_a_year_with_a_large_error_hardly_moves_the_trend():
+    ends = pd.date_range("2020-08-15", periods=5, freq="365D")
+    rows = {"year": ends.year[1:], "start": ends[:-1], "end": ends[1:], "value": [40, 39, 38, 60]}
+    change = judge_change(pd.DataFrame(rows | {"change_error": [0.1, 0.1, 0.1, 30]}))
+    assert change.trend == pytest.approx(-1, abs=0.01) and change.significant
