@@ -2,6 +2,8 @@
 
 from contextlib import contextmanager
 
+import pytest
+
 
 def flip_bit(path):
     """Flip one bit in the middle."""
@@ -45,3 +47,15 @@ def one_of_each_kind(files, folder):
         return top, "chunk" if is_chunk else path.suffix or path.name, in_store, len(below) > 2
 
     return list({kind(path): path for path in sorted(files)}.values())
+
+
+@contextmanager
+def limited_files(size):
+    """Let the writing of larger files fail, as on a full disk."""
+    resource = pytest.importorskip("resource")
+    limits = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (size, limits[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, limits)

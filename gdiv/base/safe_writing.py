@@ -5,6 +5,7 @@ records, whose names no user chooses, need only `replacing`.
 """
 
 import errno
+import io
 import itertools
 import json
 import os
@@ -16,10 +17,13 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from gdiv.base.errors import ForeignFileError, StudyError, not_writable
 from gdiv.base.files import ZARR_ROOT, Location
+
+if TYPE_CHECKING:
+    from geopandas import GeoDataFrame
 
 #: Content of a file, or a function that writes a file or a store to the path that it is given.
 Content: TypeAlias = bytes | str | Callable[[Path], object]
@@ -261,6 +265,19 @@ def write_json(path: Path, content: Any, indent: int | None = 1) -> None:
     with replacing(path) as partial:
         text = json.dumps(content, indent=indent, ensure_ascii=False)
         partial.write_text(text, encoding="utf-8")
+
+
+def encode_shapes(shapes: "GeoDataFrame", driver: str, layer: str) -> bytes:
+    """Make the content of a vector file in memory; GDAL does not report every failed write."""
+    content = io.BytesIO()
+    shapes.to_file(content, driver=driver, layer=layer)
+    return content.getvalue()
+
+
+def write_shapes(shapes: "GeoDataFrame", path: Path, driver: str) -> None:
+    """Write a vector file completely or not at all; its layer is named after it."""
+    with replacing(path) as unfinished:
+        unfinished.write_bytes(encode_shapes(shapes, driver, path.stem))
 
 
 @contextmanager

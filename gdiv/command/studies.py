@@ -10,7 +10,7 @@ from gdiv.base.errors import MissingPackageError, StudyError, listed, require_in
 from gdiv.base.files import hash_parts
 from gdiv.base.formats import FORMAT_KEY
 from gdiv.base.installation import checkout, environment
-from gdiv.base.safe_writing import locked
+from gdiv.base.safe_writing import locked, write_result
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.folder import Folder
@@ -196,8 +196,7 @@ def copy_notebooks(arguments: argparse.Namespace) -> None:
         adapt_links(notebook, target.parent)
         copy = json.dumps(notebook, indent=1).encode()
         if not target.exists():
-            target.parent.mkdir(parents=True, exist_ok=True)
-            target.write_bytes(copy)
+            write_result(target, copy, is_own=lambda _: False)
         elif target.read_bytes() not in (copy, source.read_bytes()):
             print(f"kept your {target}, which differs; remove it to get the original")
     print(f"the notebooks are in {folder}")

@@ -1,7 +1,6 @@
 """Write all variables of a velocity as Zarr or netCDF, and recognise such files of gdiv."""
 
 import errno
-import io
 import mmap
 import re
 import warnings
@@ -11,13 +10,12 @@ from pathlib import Path
 from typing import Any
 
 import dask
-import geopandas as gpd
 import numpy as np
 import xarray as xr
 
 from gdiv.base.files import ZARR_ROOT, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY
-from gdiv.base.safe_writing import replacing, under_ascii_name, write_result
+from gdiv.base.safe_writing import under_ascii_name, write_result
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.products import FILL, encode_as_cf
 from gdiv.scenes.grid import require_crs
@@ -173,16 +171,3 @@ def _int16_encodings(velocity: xr.Dataset) -> dict[str, dict[str, Any]]:
             "_FillValue": np.int16(FILL),
         }
     return encodings
-
-
-def encode_shapes(shapes: gpd.GeoDataFrame, driver: str, layer: str) -> bytes:
-    """Make the content of a vector file in memory; GDAL does not report every failed write."""
-    content = io.BytesIO()
-    shapes.to_file(content, driver=driver, layer=layer)
-    return content.getvalue()
-
-
-def write_shapes(shapes: gpd.GeoDataFrame, path: Path, driver: str) -> None:
-    """Write a vector file of a study, whose layer is named after it."""
-    with replacing(path) as unfinished:
-        unfinished.write_bytes(encode_shapes(shapes, driver, path.stem))

@@ -14,7 +14,7 @@ import rasterio.shutil
 import xarray as xr
 from rasterio.io import DatasetWriter, MemoryFile
 
-from gdiv.base.files import hash_file, read_record
+from gdiv.base.files import read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import Content, has_mark, write_results
 from gdiv.maps.export import TILE
@@ -96,8 +96,8 @@ def is_own_geotiff(path: Path) -> bool:
     if has_mark(TIFF_MARK)(path):
         return True
     item = read_record(path.with_name(ITEM))
-    is_listed = path.is_file() and hash_file(path) in str(item.get("assets"))
-    return is_listed and "gdiv" in item.get("properties", {}).get("processing:software", {})
+    is_first_release = item.get("properties", {}).get("processing:software") == {"gdiv": "0.1.0"}
+    return is_first_release and path.stem in item.get("assets", {})
 
 
 def plan_geotiffs(velocity: xr.Dataset, keep_flagged: bool = False) -> dict[str, Content]:

@@ -16,8 +16,7 @@ import xarray as xr
 from rasterio import features
 
 from gdiv.base.parallel import return_freed_memory
-from gdiv.base.safe_writing import Content, has_mark, write_results
-from gdiv.maps.export import encode_shapes
+from gdiv.base.safe_writing import Content, encode_shapes, has_mark, write_results
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.geotiffs import (
     VELOCITY_LAYERS,

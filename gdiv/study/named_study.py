@@ -8,8 +8,8 @@ import geopandas as gpd
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.safe_writing import write_shapes
 from gdiv.catalog import Glacier, Profile, Source
-from gdiv.maps.export import write_shapes
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.clearest import judge_scenes
 from gdiv.scenes.elevation import TERRAIN_FILE

@@ -7,10 +7,11 @@ from typing import Any, Literal
 import geopandas as gpd
 import numpy as np
 import numpy.typing as npt
-import rasterio
 import shapely
 from odc.geo.geobox import GeoBox
+from rasterio.io import MemoryFile
 
+from gdiv.base.safe_writing import write_shapes
 from gdiv.catalog import Glacier
 from gdiv.scenes.stac_items import NOTICE, SYNTHETIC
 from gdiv.twin.acquisitions import Acquisition, Offset, require_description, require_epsg
@@ -137,9 +138,8 @@ def _write_cog(
     geobox: GeoBox,
     resampling: Literal["AVERAGE", "MODE"],
 ) -> None:
-    with rasterio.open(
-        path,
-        "w",
+    memory = MemoryFile()  # GDAL does not report every failed write
+    with memory.open(
         driver="COG",
         crs=f"EPSG:{require_epsg(geobox)}",
         transform=geobox.affine,
@@ -156,6 +156,8 @@ def _write_cog(
     ) as file:
         file.update_tags(**TAGS)
         file.write(values, 1)
+    with memory:
+        path.write_bytes(memory.getbuffer())
 
 
 def write_outline(folder: Path, world: World) -> None:
@@ -166,7 +168,7 @@ def write_outline(folder: Path, world: World) -> None:
         geometry=[grown],
         crs=require_epsg(world.geobox),
     )
-    outline.to_crs(4326).to_file(folder / "outline.geojson")
+    write_shapes(outline.to_crs(4326), folder / "outline.geojson", "GeoJSON")
 
 
 def write_stakes(folder: Path, world: World) -> None:
@@ -182,7 +184,7 @@ def write_stakes(folder: Path, world: World) -> None:
             rows.append(row | {"geometry": point})
     if rows:
         survey = gpd.GeoDataFrame(rows, crs=epsg)
-        survey.to_crs(4326).to_file(folder / "stakes.geojson")
+        write_shapes(survey.to_crs(4326), folder / "stakes.geojson", "GeoJSON")
 
 
 def _yearly_speed(world: World, point: shapely.Point, year: int) -> float:

@@ -10,9 +10,11 @@ from pathlib import Path
 import geopandas as gpd
 import numpy as np
 import rioxarray  # noqa: F401  (registers .rio)
+from rasterio.io import MemoryFile
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
+from gdiv.base.safe_writing import replacing, write_shapes
 from gdiv.catalog import load_catalog
 from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition
@@ -48,7 +50,7 @@ def write_sample(folder: Path) -> list[Path]:
         _write_true_speed(twin, ACQUISITIONS, true_speed)
         for acquisition, image in zip(ACQUISITIONS, images, strict=True):
             shutil.move(twin / acquisition.identifier / "nir.tif", image)
-        gpd.read_file(twin / "outline.geojson").to_file(outline)
+        write_shapes(gpd.read_file(twin / "outline.geojson"), outline, "GPKG")
     return files
 
 
@@ -70,7 +72,7 @@ def write_stack_sample(folder: Path) -> list[Path]:
             if each in pair:
                 shutil.copy(image, pair[each])
         shutil.move(twin / "stakes.geojson", scenes)
-        gpd.read_file(twin / "outline.geojson").to_file(outline)
+        write_shapes(gpd.read_file(twin / "outline.geojson"), outline, "GPKG")
     return [scenes, outline, true_speed]
 
 
@@ -102,4 +104,8 @@ def _write_true_speed(twin: Path, plan: list[Acquisition], file: Path) -> None:
     speed = np.hypot(velocity.vx, velocity.vy).astype(np.float32)
     speed.attrs = {"long_name": "true speed", "units": "meter/year"}
     crs = load_catalog().glaciers[GLACIER].crs
-    speed.rio.write_crs(crs).rio.to_raster(file, tags=TAGS, compress="deflate")
+    with MemoryFile() as memory, replacing(file) as unfinished:
+        speed.rio.write_crs(crs).rio.to_raster(
+            memory.name, driver="GTiff", tags=TAGS, compress="deflate"
+        )
+        unfinished.write_bytes(memory.getbuffer())

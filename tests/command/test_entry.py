@@ -7,6 +7,7 @@ import subprocess
 import sys
 
 import pytest
+from damage import limited_files
 
 import gdiv
 from gdiv.command import main, parser
@@ -169,3 +170,11 @@ main(["sources"])
 """
     subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=environment, check=True)
     assert (tmp_path / "figure.png").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", ["sample", "notebooks"])
+def test_a_full_disk_leaves_no_cut_file(command, tmp_path, capsys):
+    with limited_files(2000):
+        assert main([command, str(tmp_path)]) == 1
+    assert "the disk is full" in capsys.readouterr().err and not list(tmp_path.iterdir())

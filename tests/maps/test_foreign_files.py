@@ -10,7 +10,6 @@ from two_layers import make_cube
 
 import gdiv
 from gdiv.base.errors import ForeignFileError
-from gdiv.base.files import hash_file
 
 SURVEY = xr.Dataset({"thickness": ("point", [120.0, 140.0])})
 WRITES = {
@@ -82,8 +81,7 @@ def test_one_foreign_geotiff_stops_all(tmp_path):
     assert read_files(tmp_path) == before
 
     # The first release marked its files only in their item.
-    assets = {"vy": {"file:checksum": "1220" + hash_file(tmp_path / "vy.tif")}}
-    item = {"properties": {"processing:software": {"gdiv": "0.1.0"}}, "assets": assets}
+    item = {"properties": {"processing:software": {"gdiv": "0.1.0"}}, "assets": {"vy": {}}}
     (tmp_path / "item.json").write_text(json.dumps(item))
     assert tmp_path / "vy.tif" in velocity.gdiv.to_geotiff(tmp_path)
 

@@ -9,8 +9,7 @@ import xarray as xr
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record
-from gdiv.base.safe_writing import locked, remove_parts, write_json
-from gdiv.maps.export import encode_shapes
+from gdiv.base.safe_writing import encode_shapes, locked, remove_parts, write_json
 from gdiv.maps.field import Field
 from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
 from gdiv.maps.headline import find_headline

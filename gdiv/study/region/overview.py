@@ -16,9 +16,8 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 
 from gdiv.base.escaping import encode_csv, escape_figure
-from gdiv.base.safe_writing import Content
+from gdiv.base.safe_writing import Content, encode_shapes
 from gdiv.figures.style import QUANTITY, SPEED, styled
-from gdiv.maps.export import encode_shapes
 from gdiv.scenes.grid import box_polygon
 from gdiv.study.region.plan import OUTLINE, PRODUCTS, TABLE
 

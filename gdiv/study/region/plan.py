@@ -11,9 +11,8 @@ import shapely
 from pydantic import ValidationError
 
 from gdiv.base.errors import InputError, StudyError, counted, listed
-from gdiv.base.safe_writing import remove_parts
+from gdiv.base.safe_writing import remove_parts, write_shapes
 from gdiv.catalog import Glacier, Profile, load_catalog
-from gdiv.maps.export import write_shapes
 from gdiv.scenes.by_place import find_climate
 from gdiv.scenes.grid import box_polygon, choose_projection, study_grid
 from gdiv.scenes.masks import SURROUNDINGS

@@ -96,11 +96,11 @@ class Replaced:
         """
         present = [name for name in names if (self.folder / name).exists() and not self.is_done]
         is_new = not self.place.exists()
-        copies: dict[str, Any] = {}
+        copies: dict[str, Location] = {}
         try:
             copies = replace(self, overwrite=False)._choose_targets(present)
             for name, copy in copies.items():
-                _link_all(self.folder / name, copy)
+                _link_all(self.folder / name, Path(str(copy)))
             yield bool(present)
         except BaseException:
             for copy in copies.values():

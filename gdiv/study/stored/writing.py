@@ -44,8 +44,7 @@ from gdiv.base.parallel import (
     showing_progress,
     single_blas_thread,
 )
-from gdiv.base.safe_writing import publish, remove, replacing, write_json
-from gdiv.maps.export import write_shapes
+from gdiv.base.safe_writing import publish, remove, replacing, write_json, write_shapes
 from gdiv.scenes.archive_stack import describe_loss
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.rasters import DamageError

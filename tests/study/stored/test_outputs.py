@@ -4,12 +4,12 @@ import os
 import shutil
 import subprocess
 import sys
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 
 import pytest
 import xarray as xr
 import yaml
-from damage import flip_bit, truncate
+from damage import flip_bit, limited_files, truncate
 from distributed import LocalCluster, SchedulerPlugin, default_client
 from stack_folder import write_folder
 
@@ -128,18 +128,6 @@ def test_a_killed_command_is_reported_and_its_repetition_cleans_up(
     assert list_parts(folder) == [own]
     (kept,) = (folder / "replaced").iterdir()
     assert main(["check", str(kept)]) == 0 and load(kept / "velocity.zarr").sizes["x"] == 50
-
-
-@contextmanager
-def limited_files(size):
-    """Let the writing of larger files fail, as on a full disk."""
-    resource = pytest.importorskip("resource")
-    limits = resource.getrlimit(resource.RLIMIT_FSIZE)
-    resource.setrlimit(resource.RLIMIT_FSIZE, (size, limits[1]))
-    try:
-        yield
-    finally:
-        resource.setrlimit(resource.RLIMIT_FSIZE, limits)
 
 
 def read_files(folder):
