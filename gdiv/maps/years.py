@@ -148,19 +148,20 @@ def select_year(velocity: xr.Dataset, year: int) -> xr.Dataset:
 
 
 def _read_year(velocity: xr.Dataset, year: int, names: dict[str, str]) -> xr.Dataset:
-    # Readers that do not decode all coordinates leave the CRS among the variables.
-    velocity = velocity.set_coords([name for name in ["spatial_ref"] if name in velocity])
-    own = velocity[list(names.values())].rename({stored: name for name, stored in names.items()})
-    own = own.copy()
+    maps = {name: velocity.variables[stored].copy(deep=False) for name, stored in names.items()}
     stated: dict[str, Any] = {}
-    for name in names:
-        attributes = own.variables[name].attrs
-        stated |= {key: attributes.pop(key) for key in DATES + GLACIER_SPEEDS if key in attributes}
-        if "long_name" in attributes:
-            attributes["long_name"] = attributes["long_name"].removesuffix(f" in {year}")
+    for layer in maps.values():
+        stated |= {
+            key: layer.attrs.pop(key) for key in DATES + GLACIER_SPEEDS if key in layer.attrs
+        }
+        if "long_name" in layer.attrs:
+            layer.attrs["long_name"] = layer.attrs["long_name"].removesuffix(f" in {year}")
     start, end = (np.datetime64(stated.pop(key), "ns") for key in DATES)
-    own = own.assign_coords(year=np.int32(year), start=start, end=end)
-    return with_own_period(own).assign_attrs(stated)
+    labels: dict[str, Any] = {"year": np.int32(year), "start": start, "end": end}
+    if "spatial_ref" in velocity.data_vars:  # as readers leave it that decode only some coordinates
+        labels["spatial_ref"] = velocity.variables["spatial_ref"]
+    own = xr.Dataset(maps, velocity.coords, velocity.attrs | stated).assign_coords(labels)
+    return with_own_period(own)
 
 
 def with_years(mean: xr.Dataset, years: Iterable[xr.Dataset]) -> xr.Dataset:
