@@ -43,7 +43,7 @@ RECIPES = {
         "stack-maps.png moving-ice.* report.png guide-*.png",
         "stack joint loading",
         SWISS,
-        code="gdiv/figures gdiv/maps/derived",
+        code="gdiv/figures gdiv/maps",
     ),
     "demo": Recipe(
         ["python results/demo.py"],
