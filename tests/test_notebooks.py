@@ -181,16 +181,17 @@ def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(t
 def test_the_map_has_all_methods_with_one_zoom_and_both_speeds_of_a_stake(smoke, browser):
     page, requests, errors = watch_page(browser, width=1300, height=1000)
     page.goto((smoke / "products" / "stack" / "map.html").as_uri())
-    page.locator(".bk-tab").first.wait_for()
+    page.locator(".bk-Canvas").first.wait_for()
     layers = ("speed", "error", "flagged")
     assessed = [f"{method}: {name}" for method in ("Stack", "RAFT, joint") for name in layers]
     others = ["RAFT, paper's method", "Horn-Schunck, paper's method", "truth"]
-    assert page.locator(".bk-tab").all_inner_texts() == assessed + [f"{m}: speed" for m in others]
     models = "[...Bokeh.documents[0].all_models]"
+    figures = f"{models}.filter(each => each.type == 'Figure')"
+    titles = page.evaluate(f"{figures}.map(each => each.title.text)")
+    assert set(titles) == {*assessed, *(f"{method}: speed" for method in others)}
     viridis = f"{models}.filter(each => each.palette?.[0] == '#440154')"
     scales = page.evaluate(f"{viridis}.map(each => each.high)")
     assert len(scales) == 10 and len(set(scales)) == 1
-    figures = f"{models}.filter(each => each.x_range)"
     assert len(set(page.evaluate(f"{figures}.map(each => each.x_range.id)"))) == 1
 
     page.mouse.move(*page.evaluate(FIRST_STAKE), steps=10)

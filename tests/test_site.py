@@ -117,9 +117,9 @@ def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
         page.goto(path.as_uri())
         page.wait_for_timeout(300)
         if path.match("run/07*"):
-            tabs = page.frame_locator("iframe").locator(".bk-tab")
-            tabs.first.wait_for()
-            assert tabs.count() == 5
+            panels = page.frame_locator("iframe").locator(".bk-Figure")
+            panels.first.wait_for()
+            assert panels.count() == 9
         for width in (1300, 390):
             page.set_viewport_size({"width": width, "height": 900})
             over = page.evaluate(EXCESS_WIDTH)

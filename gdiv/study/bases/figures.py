@@ -23,10 +23,9 @@ from gdiv.study.stored.workspace import EMBEDDED_PAGE
 SAMPLED_SIDE = 300
 #: Fraction of the ice that the colour scale covers at least; the joint labels have few outliers.
 FAST_QUANTILE = 0.995
-WRAPPING_TABS = ".bk-headers-wrapper { flex-wrap: wrap !important; }"
 #: Frame of a page in a notebook. JupyterLab shows its text instead if the notebook is not trusted.
 FRAME = (
-    '<iframe title="{title}" style="width: 100%; height: 720px; border: 0" srcdoc="{page}">To see '
+    '<iframe title="{title}" style="width: 100%; height: 1020px; border: 0" srcdoc="{page}">To see '
     "the map, run this cell or trust the notebook, or open the map.html named above.</iframe>"
 )
 
@@ -117,8 +116,7 @@ class StudyFigures(StudyClaims):
         notice = html.escape(NOTICE) if self.synthetic else ""
         heading = Div(text=f"<b>{html.escape(title)}</b><br>{notice}", disable_math=True)
         maps = hv.render(view, backend="bokeh")
-        maps.update(stylesheets=[WRAPPING_TABS], sizing_mode="stretch_width")
-        page = file_html(column(heading, maps, sizing_mode="stretch_width"), INLINE, title)
+        page = file_html(column(heading, maps), INLINE, f"gdiv: {self.subject}")
         # Panel, which hvPlot imports, adds a script of its server that the map does not need.
         page = re.sub(r'<script src="static/.*?</script>', "", page, flags=re.DOTALL)
         name = Path(name).as_posix()

@@ -102,14 +102,16 @@ def _show_scores(study: Study, scores: pd.DataFrame) -> Html:
         for name, row in table.iterrows()
     ]
     picture = study.folder / "figures" / "standing.png"
-    tabs = "products/stack/map.html"
-    link = tag("a", "The interactive map", href=tabs)
+    page = "products/stack/map.html"
+    link = tag("a", "The interactive map", href=page)
     return join(
         tabulate(["method", *(HEADINGS[column] for column in table)], rows),
         tag("p", SCORED if {"rmse", "at_stakes"} & set(table) else UNSCORED),
         join(*(tag("p", as_sentence(f"stakes {note}")) for note in study._select_stakes().notes)),
         show_picture(picture.read_bytes() if picture.exists() else None, "Speed by each method."),
-        tag("p", link, " has one tab for each method.") if (study.folder / tabs).exists() else "",
+        tag("p", link, " shows all methods with one zoom.")
+        if (study.folder / page).exists()
+        else "",
     )
 
 

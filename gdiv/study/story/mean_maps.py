@@ -99,7 +99,7 @@ def open_layers(
         shown = {key: ice.copy(data=each.astype("f4")).where(ice) for key, each in values.items()}
         compared = compare_with_sites(whole, sites, study.glacier.crs)
         stakes = sites[["x", "y"]].assign(surveyed=compared.measured, mapped=compared.estimated)
-        table = stakes.dropna().rename_axis("name").reset_index()
+        table = stakes.dropna().round(1).rename_axis("name").reset_index()
         layers[method_label(name)] = xr.Dataset(shown | {"scene": grey}), table
     return layers
 
