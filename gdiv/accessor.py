@@ -490,7 +490,7 @@ class GdivAccessor:
         Returns
         -------
         matplotlib.figure.Figure
-            Speed with arrows; vectors in doubt are hatched, and counted in the legend.
+            Speed with arrows; vectors in doubt are hatched.
         """
         from gdiv.figures import plot_speed_map
 

@@ -142,7 +142,7 @@ def label_coordinates(axis: Axes, data: Gridded) -> None:
         ticks.set_major_formatter(lambda metres, _: f"{metres / METRES_PER_KM:.8g}")
     mapping = data.coords["spatial_ref"].attrs if "spatial_ref" in data.coords else {}
     projection = f", {mapping['projected_crs_name']}" if "projected_crs_name" in mapping else ""
-    axis.set(xlabel=f"easting (km){projection}", ylabel="northing (km)", anchor="C")
+    axis.set(xlabel=f"easting (km){projection}", ylabel="northing (km)")
 
 
 def draw_outline_patch(axis: Axes, outline: gpd.GeoDataFrame, **style: Any) -> None:
@@ -177,7 +177,8 @@ def draw_colour_bar(
 ) -> Colorbar:
     """Draw a colour bar beside `axes`, along `shrink` of their length."""
     options = {"label": label, "extend": extend, "shrink": shrink, "location": location}
-    bar: Colorbar = np.ravel(axes)[0].figure.colorbar(picture, ax=axes, aspect=25, **options)
+    first: Any = axes if isinstance(axes, Axes) else axes.flat[0]
+    bar: Colorbar = first.figure.colorbar(picture, ax=axes, aspect=25, **options)
     if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar
         ticks = [tick for tick in bar.get_ticks() if tick <= picture.get_clim()[1]]
         bar.set_ticks(sorted([*ticks, ticks[1] / 5]))

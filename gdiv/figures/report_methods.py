@@ -1,6 +1,6 @@
 """The paragraph of methods that a paper can quote, from what a velocity records of its run.
 
-A fact that is not recorded is left out, and the reader is told to add it.
+A fact that is not recorded is left out, and is named below the paragraph.
 """
 
 import re

@@ -1,7 +1,7 @@
 """Maps of one velocity: its speed and direction, its errors, and its trend."""
 
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 import cv2
 import geopandas as gpd
@@ -39,7 +39,7 @@ from gdiv.figures.style import (
 )
 from gdiv.maps.export import north_up
 from gdiv.maps.field import ProductError, find_ice
-from gdiv.maps.flags import FLAGS, describe_doubts, is_doubted, share_flagged
+from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, share_flagged
 from gdiv.maps.shapes import CHECK_PLACE, Places, read_places
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.grid import require_crs
@@ -58,6 +58,14 @@ HATCHES = {
     "against_slope": "++",
     "pairs_disagree": "--",
 }
+
+
+class Doubt(NamedTuple):
+    """Flags that share one hatching and one entry of the legend."""
+
+    bits: int
+    hatch: str
+    label: str
 
 
 @styled()
@@ -101,7 +109,8 @@ def plot_speed_map(
     if max_speed is None:  # a lower percentile than this would saturate a fast branch
         smooth = np.asarray(cv2.medianBlur(np.nan_to_num(speed).astype("f4"), 5), "f4")
         max_speed = largest_value(smooth[smooth > 0], 99.9)
-    doubts = describe_doubts(share_flagged(velocity))
+    # A panel of the user's figure has room for only one entry of the legend.
+    doubts = [Doubt(DOUBT_BITS, "xx", "in doubt")] if ax else _list_doubts(velocity)
     axis = ax or _make_map(speed.shape, _legend_height(doubts))
 
     norm = panels.speed_norm([speed], max_speed)
@@ -119,10 +128,11 @@ def plot_speed_map(
     figure = axis.get_figure(root=True)
     assert figure is not None
     if ax is None:
+        axis.set_anchor("C")
         _add_legend(figure, handles)
-    elif handles:  # the rest of the figure is the user's
+    elif handles:
         corner: Any = panels.rank_corners(np.isfinite(speed))[0]
-        axis.legend(handles=handles, title="vectors in doubt", loc=corner, frameon=True)
+        axis.legend(handles=handles, loc=corner, frameon=True)
     if ax and velocity.attrs.get("synthetic") == "true":
         draw_title(axis, axis.get_title("left") or "Speed", velocity)
     return figure
@@ -163,7 +173,7 @@ def plot_velocity(
     elif "quality" in velocity:
         layers["quality (0 to 1)"] = velocity.quality.values, QUANTITY, Normalize(0, 1)
 
-    doubts = describe_doubts(share_flagged(velocity))
+    doubts = _list_doubts(velocity)
     figure, axes = _make_row(len(layers), speed.shape, _legend_height(doubts))
     for number, (title, (values, colours, norm)) in enumerate(layers.items()):
         picture = draw_image(axes[number], values, velocity, title, colours, norm, image)
@@ -288,18 +298,23 @@ def _make_row(count: int, shape: tuple[int, ...], legend_height: float) -> tuple
     return make_figure(size, margins, rows, columns, gridspec_kw=gaps)
 
 
-def _legend_height(doubts: dict[str, str]) -> float:
+def _list_doubts(velocity: xr.Dataset) -> list[Doubt]:
+    labels = describe_doubts(share_flagged(velocity))
+    return [Doubt(FLAGS[name], HATCHES[name], label) for name, label in labels.items()]
+
+
+def _legend_height(doubts: list[Doubt]) -> float:
     """Room for a title and two columns of doubts, inches."""
     return LEGEND_ROW * (1.3 + -(-len(doubts) // 2)) if doubts else 0
 
 
 def _add_legend(figure: Figure, handles: list[Patch]) -> None:
     if handles:
-        sizes: dict[str, Any] = {"fontsize": 8, "title_fontsize": 8}
-        figure.legend(handles=handles, title="vectors in doubt", loc=8, ncols=2, **sizes)
+        style: dict[str, Any] = {"loc": "lower center", "fontsize": 8, "title_fontsize": 8}
+        figure.legend(handles=handles, title="vectors in doubt", ncols=2, **style)
 
 
-def _draw_flags(axis: Axes, velocity: xr.Dataset, doubts: dict[str, str]) -> list[Patch]:
+def _draw_flags(axis: Axes, velocity: xr.Dataset, doubts: list[Doubt]) -> list[Patch]:
     """Draw the outline, hatch the vectors in doubt, and return the entries of the legend."""
     if "flags" not in velocity:
         return []
@@ -307,9 +322,10 @@ def _draw_flags(axis: Axes, velocity: xr.Dataset, doubts: dict[str, str]) -> lis
     ice = flags & FLAGS["outside_outline"] == 0
     _draw_margin(axis, ice, velocity, VERMILION)
     handles = []
-    for name, label in doubts.items():
-        hatch = HATCHES[name]
-        _fill(axis, ice & (flags & FLAGS[name] > 0), velocity, "none", hatch, "white")
+    for bits, hatch, label in doubts:
+        if not (flagged := ice & (flags & bits > 0)).any():
+            continue
+        _fill(axis, flagged, velocity, "none", hatch, "white")
         dense = hatch.ljust(4, hatch[0])  # for a small patch
         handles.append(Patch(facecolor=INK, edgecolor="white", hatch=dense, label=label))
     return handles
@@ -331,8 +347,9 @@ def _draw_margin(axis: Axes, ice: Mask, grid: xr.Dataset, colour: str) -> None:
 def _draw_arrows(axis: Axes, velocity: xr.Dataset, shown: Mask, min_speed: float) -> None:
     """Draw arrows of one length, where the speed exceeds `min_speed` and twice its error."""
     # The arrows are 0.11 inches apart on paper, however large the panel is.
-    box = axis.get_position(original=True).size * axis.figure.bbox.size / axis.figure.dpi
-    step = max(round(0.11 * max(shown.shape[::-1] / box)), 1)
+    shares = np.array(axis.get_position(original=True).size)
+    inches = shares * axis.figure.bbox.size / axis.figure.dpi
+    step = max(round(0.11 * float(np.max(shown.shape[::-1] / inches))), 1)
     every = slice(step // 2, None, step)
     thinned = velocity.isel(x=every, y=every)
     x, y = np.meshgrid(thinned.x, thinned.y)

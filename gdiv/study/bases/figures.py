@@ -109,7 +109,7 @@ class StudyFigures(StudyClaims):
         import holoviews as hv
         from bokeh.embed import file_html
         from bokeh.layouts import column
-        from bokeh.models import Div
+        from bokeh.models.widgets import Div
         from bokeh.resources import INLINE
 
         title = f"Interactive map: {self.subject}"
