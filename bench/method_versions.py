@@ -45,16 +45,15 @@ METHODS = {
     "training": Method("", "raft/*"),
     "tongues": Method("1", "twin/tongues.py"),
     "twin": Method("1", "twin/*"),
-    "stakes": Method("1", "validation/stake* validation/surveys.py validation/tracks.py"),
+    "stakes": Method("1", "checks/stake* checks/surveys.py checks/tracks.py"),
     # tests/study/runner/test_steps.py guards these versions.
     "study": Method(
         " ".join(VERSIONS.values()),
         """scenes/archive* scenes/choose.py scenes/clearest.py scenes/fetch.py scenes/inventory.py
-        validation/* study/annual.py study/job.py study/bases/* study/story/* velocity/derived/*
-        velocity/ex*""",
+        checks/* study/annual.py study/job.py study/bases/* study/story/* maps/ex*""",
         "stack paper joint twin stakes loading",
     ),
-    "maps": Method("", "velocity/*"),
+    "maps": Method("", "maps/*"),
     "images": Method("", "pixels/* base/conventions.py scenes/ground_agreement.py", ""),
     "loading": Method("3", "scenes/*"),
     # The peers. OpenCV's version counts among the libraries; autoRIFT has its own environment.
