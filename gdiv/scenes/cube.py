@@ -19,7 +19,7 @@ from gdiv.scenes.fetch import (
 )
 from gdiv.scenes.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale, pixel_centres
 from gdiv.scenes.load import File
-from gdiv.scenes.passes import complete_orbits, join_tiles
+from gdiv.scenes.passes import complete_orbits, join_tiles, lay_over
 from gdiv.scenes.sensors import CLASSES, OFFSET, describe_sensors
 
 #: Percentile of the reflectance that stands for the darkest ground.
@@ -59,25 +59,27 @@ def _open_band(
     files: pd.DataFrame, scenes: pd.DataFrame, band: str, lattice: Lattice
 ) -> xr.Variable:
     own = files[(files.band == band) & files.scene.isin(scenes.index)]
-    tiles = xr.Variable(("scene", "y", "x"), open_numbers(own.to_dict("records"), lattice))
-    if band not in CLASSES:
-        scale = xr.Variable("scene", own.scale.to_numpy(np.float32))
-        offset = xr.Variable("scene", own.offset.to_numpy(np.float32))
-        tiles = tiles * scale + offset
+    records = own.to_dict("records")
+    tiles = xr.Variable(("scene", "y", "x"), _to_values(open_numbers(records, lattice), records))
     positions = own.groupby("scene").indices
     return join_tiles(tiles, (positions.get(scene, []) for scene in scenes.index))
 
 
 def read_tiles(tiles: Sequence[File], lattice: Lattice, square: Square) -> Image:
     """Read one square of one band of a scene now, with the values that its cube has."""
-    joined = None
-    for tile in tiles:
-        part = read_square(tile, lattice, square)
-        if tile["band"] not in CLASSES:
-            part = part * np.float32(tile["scale"]) + np.float32(tile["offset"])
-        joined = part if joined is None else np.where(np.isnan(joined), part, joined)
-    assert joined is not None
-    return joined
+    numbers = np.stack([read_square(tile, lattice, square) for tile in tiles])
+    return lay_over(_to_values(numbers, tiles))
+
+
+def _to_values(numbers: Any, tiles: Sequence[File]) -> Any:
+    """Turn the numbers (tile, y, x) of one band into reflectance; classes stay as they are."""
+    if tiles[0]["band"] in CLASSES:
+        return numbers
+    scale, offset = (
+        np.array([tile[name] for tile in tiles], np.float32)[:, None, None]
+        for name in ("scale", "offset")
+    )
+    return numbers * scale + offset
 
 
 def has_stated_offset(files: pd.DataFrame) -> pd.Series:

@@ -28,6 +28,7 @@ from gdiv.scenes.fetch import read_now
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.listing import ARCHIVES, Listed, choose_time, match_scene_list
 from gdiv.scenes.load import FILL_VALUES, hide_voids
+from gdiv.scenes.passes import lay_over
 from gdiv.scenes.placing import (
     KERNEL,
     cover,
@@ -123,10 +124,7 @@ def _describe_file(link: str, path: Path, band: str, date: pd.Timestamp | None) 
 
 
 def _read_tiles(tiles: list[Row], grid: GeoBox) -> Image:
-    joined = read_now(tiles[0], grid)
-    for tile in tiles[1:]:
-        joined = np.where(np.isnan(joined), read_now(tile, grid), joined)
-    return joined
+    return lay_over(read_now(tile, grid) for tile in tiles)
 
 
 def _look_up(image: Path) -> Listed:

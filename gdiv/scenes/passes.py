@@ -49,6 +49,11 @@ def are_newest(baselines: pd.Series, acquisitions: Any) -> pd.Series:
     return ~(baselines < baselines.groupby(acquisitions).transform("max"))
 
 
+def lay_over(images: Iterable[Any]) -> Any:
+    """Fill the gaps of the first image from the following ones; lazy arrays stay lazy."""
+    return reduce(lambda top, below: np.where(np.isnan(top), below, top), images)
+
+
 def join_tiles(tiles: xr.Variable, scenes: Iterable[Iterable[int]]) -> xr.Variable:
     """Join images along ``scene``, given the positions of those of each scene, first on top."""
     positions = [list(each) for each in scenes]
@@ -56,7 +61,8 @@ def join_tiles(tiles: xr.Variable, scenes: Iterable[Iterable[int]]) -> xr.Variab
         order = [each[0] for each in positions]
         return tiles if order == list(range(len(tiles))) else tiles[order]
     empty = xr.full_like(tiles[0], np.nan)
-    joined = [reduce(xr.Variable.fillna, [tiles[n] for n in own] or [empty]) for own in positions]
+    images = ([tiles[n].data for n in own] or [empty.data] for own in positions)
+    joined = [empty.copy(data=lay_over(own)) for own in images]
     return xr.Variable.concat(joined, "scene")
 
 
