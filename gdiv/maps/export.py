@@ -38,6 +38,8 @@ OWN_VARIABLE = re.compile(
 NO_VARIABLE = re.compile(r"\..*|zarr\.json|Thumbs\.db|desktop\.ini|.*\.aux\.xml")
 #: Side of a tile of a GeoTIFF and of a chunk of netCDF, pixels.
 TILE = 512
+#: Side of a chunk of Zarr, pixels. Zarr's own choice is so small that Dask takes most of the time.
+ZARR_CHUNK = 1024
 #: Bytes of a dataset up to which netCDF is written without Dask, which is faster.
 AT_ONCE = 100_000_000
 #: Compression of netCDF; higher levels gain little.
@@ -110,6 +112,9 @@ def _is_own_velocity(
 def create_zarr(velocity: xr.Dataset, path: Path, packed: bool = False) -> None:
     """Write a new store in Zarr's format 2; `packed` int16 takes less than half the space."""
     stored = _as_stored(velocity)
+    for layer in stored.variables.values():
+        if {"y", "x"} <= set(layer.dims) and not layer.chunks:
+            layer.encoding["chunks"] = _tile_shape(layer, ZARR_CHUNK)
     if packed:
         for name, encoding in _int16_encodings(stored).items():
             # An encoding passed to `to_zarr` would discard the grid mapping.
@@ -124,8 +129,7 @@ def _create_netcdf(dataset: xr.Dataset, path: Path) -> None:
     dataset = dataset.copy()
     for layer in dataset.variables.values():
         if {"y", "x"} <= set(layer.dims):
-            tile = {dim: min(n, TILE) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items()}
-            layer.encoding = layer.encoding | COMPRESSION | {"chunksizes": tuple(tile.values())}
+            layer.encoding = layer.encoding | COMPRESSION | {"chunksizes": _tile_shape(layer, TILE)}
     if dataset.nbytes > AT_ONCE:
         dataset = dataset.chunk(y=4 * TILE, x=4 * TILE)
     cache = netCDF4.get_chunk_cache()
@@ -142,6 +146,10 @@ def _create_netcdf(dataset: xr.Dataset, path: Path) -> None:
         raise OSError(errno.EIO, str(error)) from None
     finally:
         netCDF4.set_chunk_cache(*cache)
+
+
+def _tile_shape(layer: xr.Variable, side: int) -> tuple[int, ...]:
+    return tuple(max(min(n, side), 1) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items())
 
 
 def _as_stored(velocity: xr.Dataset) -> xr.Dataset:

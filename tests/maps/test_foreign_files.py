@@ -70,6 +70,12 @@ def test_a_solver_refuses_the_store_of_its_scenes_before_it_works(tmp_path, monk
         gdiv.velocity_from_stack(cube, store=tmp_path / "cube.zarr")
 
 
+@pytest.mark.slow
+def test_every_variable_of_a_solved_stack_is_known_as_its_own(tmp_path):
+    gdiv.velocity_from_stack(make_cube(), store=tmp_path / "a.zarr")
+    assert "v_trend" not in xr.open_zarr(make_channel().gdiv.to_zarr(tmp_path / "a.zarr"))
+
+
 def test_one_foreign_geotiff_stops_all(tmp_path):
     velocity = make_channel()
     for _ in range(2):

@@ -18,6 +18,7 @@ from two_layers import make_cube
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
+from gdiv.maps.flags import is_trusted
 from gdiv.scenes import fetch
 from gdiv.stack.months import describe_months
 from gdiv.study.region import groups, member, running
@@ -146,7 +147,7 @@ def test_the_mosaic_has_the_pixels_of_the_glaciers_with_a_result(valley):
     count = 0
     for key in ("steady", "slowing"):
         product = open_product(region, key).load()
-        own = product.vx.where(product["flags"] & 16 == 0)
+        own = product.vx.where(is_trusted(product["flags"]))
         assert mosaic.sel(x=own.x, y=own.y).where(own.notnull()).variable.equals(own.variable)
         count += own.count()
     assert mosaic.count() == count > 15_000
