@@ -4,6 +4,7 @@ import textwrap
 
 import matplotlib.dates as mdates
 import numpy as np
+import pandas as pd
 import xarray as xr
 from matplotlib.colors import Normalize
 from matplotlib.figure import Figure
@@ -126,7 +127,6 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
     return figure
 
 
-@styled()
 def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
     """Plot the mean speed of the trusted ice in each year, with its error band.
 
@@ -141,7 +141,12 @@ def plot_speed_in_time(velocity: xr.Dataset) -> Figure:
         One bar per year, as long as its period. The axis of the speed begins at zero.
     """
     _require_years(velocity)
-    years = average_years(velocity)
+    return plot_year_means(velocity, average_years(velocity))
+
+
+@styled()
+def plot_year_means(velocity: xr.Dataset, years: pd.DataFrame) -> Figure:
+    """Draw `plot_speed_in_time` from a table of `average_years`, which the report also shows."""
     figure, axis = make_figure((GRAPH_SIZE[0], 3.2), (0.7, 0.55, 0.3, 0.8))
     # A NaN after each period keeps it apart from the next, which need not adjoin it.
     dates = years[["start", "end", "end"]].to_numpy().ravel()

@@ -11,6 +11,7 @@ import xarray as xr
 
 from gdiv.checks.other_map import OtherMap
 from gdiv.maps.along_line import sample_profile
+from gdiv.maps.areas import average_years
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.main_branch import find_centreline
 from gdiv.maps.periods import with_own_period
@@ -67,6 +68,11 @@ class Contents:
             self.no_line = str(error)
 
     @cached_property
+    def years(self) -> pd.DataFrame:
+        """Mean speed of each year of a stack."""
+        return average_years(self.velocity)
+
+    @cached_property
     def pictures(self) -> dict[str, bytes]:
         """PNG files by name."""
         from gdiv.figures import graphs, speed_maps, style
@@ -80,7 +86,7 @@ class Contents:
             beside = {f"{other.label}, {other.period}": other.at(profile)} if other else {}
             figures["profile.png"] = graphs.plot_speed_along(profile, beside)
         if is_stack(velocity):
-            figures["speed_in_time.png"] = graphs.plot_speed_in_time(velocity)
+            figures["speed_in_time.png"] = graphs.plot_year_means(velocity, self.years)
         if is_stack(velocity) and profile is not None:
             figures["profile_in_time.png"] = graphs.plot_profile_in_time(profile)
         if speed_maps.has_trend(velocity):

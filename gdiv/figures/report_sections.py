@@ -18,7 +18,7 @@ from gdiv.figures.markup import (
     tag,
 )
 from gdiv.figures.report_contents import MAP, Contents
-from gdiv.maps.areas import average_years, states_change
+from gdiv.maps.areas import states_change
 from gdiv.maps.flags import HALF, describe_doubts, is_trusted, share_flagged
 from gdiv.maps.headline import MOSTLY_DOUBTED, find_headline
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period
@@ -131,7 +131,7 @@ def show_change(contents: Contents) -> Html:
     velocity, pictures = contents.velocity, contents.pictures
     if len(list_years(velocity)) < 2 or velocity.attrs.get("verdict"):
         return Html()
-    years = average_years(velocity)
+    years = contents.years
     rows = [
         (y.year, format_period(y.start, y.end), format_value(y.v, y.error), _percent(y.doubted))
         for y in years.itertuples()
