@@ -469,7 +469,7 @@ class GdivAccessor:
         image: Any = None,
         *,
         ax: Axes | None = None,
-        stakes: Places | pd.DataFrame | None = None,
+        stakes: Where | None = None,
         gates: Places | None = None,
     ) -> Figure:
         """Plot the speed of the ice as one map with coordinates.

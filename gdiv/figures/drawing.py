@@ -1,7 +1,6 @@
 """Draw the outline of a glacier on a scene, in a notebook."""
 
 import re
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +13,7 @@ import xarray as xr
 from gdiv.base.errors import InputError, require_installed
 from gdiv.base.files import hash_parts
 from gdiv.base.home import expanding_home
-from gdiv.base.safe_writing import write_result
+from gdiv.base.safe_writing import encode_shapes, write_result
 from gdiv.figures.panels import STRETCH
 from gdiv.figures.style import GREY, ORANGE
 
@@ -116,7 +115,7 @@ class OutlineDrawing:
         outline = outline.to_crs(4326) if driver == "GeoJSON" else outline
         outline = outline.set_geometry(shapely.transform(outline.geometry, _rounded))
         outline[MARK] = _sign(outline)
-        return write_result(path, partial(outline.to_file, driver=driver, layer=path.stem), _is_own)
+        return write_result(path, encode_shapes(outline, driver, path.stem), _is_own)
 
 
 def _rounded(coordinates: Any) -> Any:

@@ -29,7 +29,7 @@ from gdiv.figures.style import (
     signed_limit,
     styled,
 )
-from gdiv.maps.areas import average_years, states_change
+from gdiv.maps.areas import average_years
 from gdiv.maps.field import ProductError
 from gdiv.maps.flags import HALF, is_doubted
 from gdiv.maps.years import annual_velocity, is_stack
@@ -152,10 +152,9 @@ def plot_year_means(velocity: xr.Dataset, years: pd.DataFrame) -> Figure:
     dates = years[["start", "end", "end"]].to_numpy().ravel()
     speed, error = (np.outer(years[name], [1, 1, np.nan]).ravel() for name in ("v", "error"))
     axis.plot(dates, speed, color=BLUE, lw=2, solid_capstyle="butt", label="trusted ice")
-    kind = " of the change" if states_change(velocity) else ""
     for sigmas in (1, 2):
         low, high = speed - sigmas * error, speed + sigmas * error
-        label = f"{sigmas} sigma{kind}"
+        label = f"{sigmas} sigma of the change"
         axis.fill_between(dates, low, high, fc=BLUE, alpha=BAND_OPACITY / sigmas, label=label)
     doubted = years[years.doubted >= HALF]
     if len(doubted):

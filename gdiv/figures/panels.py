@@ -120,6 +120,7 @@ def draw_image(
     By default, the colours span the percentiles `STRETCH`.
     """
     place: dict[str, Any] = {"extent": compute_extent(data), "origin": "upper", "aspect": "equal"}
+    place |= {"interpolation": "nearest", "interpolation_stage": "data"}
     values = thin_image(values)
     if background is None:
         axis.set_facecolor(NO_DATA if colours == GREY else NO_VALUE)
@@ -128,7 +129,6 @@ def draw_image(
         grey = Normalize(*np.nanpercentile(background, STRETCH))
         axis.imshow(background, GREY, grey, alpha=BACKGROUND_OPACITY, **place)
     norm = norm or Normalize(*np.nanpercentile(values, STRETCH))
-    place |= {"interpolation": "nearest", "interpolation_stage": "data"}
     picture = axis.imshow(values, colours, norm, **place)
     axis.set_title(title, **TITLE)
     axis.set(xticks=[], yticks=[], autoscale_on=False)

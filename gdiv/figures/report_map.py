@@ -92,7 +92,7 @@ def collect_map(
     rows, columns = field.to_pixels(line)
     return {
         "size": field.ice.shape[::-1],
-        "pixel": field.spacing * field.ground,
+        "pixel": field.pixel,
         "step": step,
         "cells": ice.shape[::-1],
         "ice": to_base64(np.packbits(ice).tobytes()),

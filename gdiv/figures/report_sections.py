@@ -138,14 +138,10 @@ def show_change(contents: Contents) -> Html:
     ]
     series = (
         "Each row is the mean of the same trusted ice. The last column is the share of that ice "
-        "which is hidden or in doubt in this year."
+        "which is hidden or in doubt in this year. These errors serve to compare the years. They "
+        "leave out the part that all years share, which the error of the mean at the top includes."
     )
-    if states_change(velocity):
-        series += (
-            " These errors serve to compare the years. They leave out the part that all years "
-            "share, which the error of the mean at the top includes."
-        )
-    if states_change(velocity) and is_early_stack(velocity.attrs):
+    if is_early_stack(velocity.attrs) and states_change(velocity):
         series += " The release that solved this stack included uphill vectors in these means."
     captions = {}
     if _shows_change(velocity, years):

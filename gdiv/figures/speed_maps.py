@@ -1,12 +1,10 @@
 """Maps of one velocity: its speed and direction, its errors, and its trend."""
 
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import cv2
 import geopandas as gpd
 import numpy as np
-import pandas as pd
 import shapely
 import xarray as xr
 from matplotlib.axes import Axes
@@ -15,8 +13,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
-from gdiv.base.errors import InputError
-from gdiv.checks.stake_files import read_stake_table
+from gdiv.checks.places import Where, read_where
 from gdiv.figures import panels
 from gdiv.figures.graphs import state_change
 from gdiv.figures.panels import compute_extent, draw_colour_bar, draw_image, thin_image
@@ -75,7 +72,7 @@ def plot_speed_map(
     image: Image | None = None,
     *,
     ax: Axes | None = None,
-    stakes: Places | pd.DataFrame | None = None,
+    stakes: Where | None = None,
     gates: Places | None = None,
 ) -> Figure:
     """Plot speed and flow direction as one map with coordinates.
@@ -249,18 +246,11 @@ def draw_course(axis: Axes, profile: xr.Dataset) -> None:
         panels.draw_name(axis, f"{mark:g} km", place)
 
 
-def _read_stakes(source: Places | pd.DataFrame, velocity: xr.Dataset) -> gpd.GeoSeries:
-    """Read any points, or else a table of surveys; the index holds their names."""
-    grid = require_crs(velocity).rio
-    try:
-        points = read_places(source, "stake", "Point", grid.crs)
-    except InputError:
-        if isinstance(source, gpd.GeoSeries):
-            raise
-        table = source if isinstance(source, pd.DataFrame) else Path(source).expanduser()
-        surveys = read_stake_table(table, grid.transform_bounds(4326), grid.crs, needs_year=False)
-        points = surveys.set_index("name").geometry.to_crs(grid.crs)
-    return _on_map(points, "stake", velocity)
+def _read_stakes(source: Where, velocity: xr.Dataset) -> gpd.GeoSeries:
+    features = read_where(source, velocity)
+    assert features is not None
+    shapes = features.set_index("name").geometry.explode()
+    return _on_map(shapes[shapes.geom_type == "Point"], "stake", velocity)
 
 
 def _read_gates(source: Places, velocity: xr.Dataset) -> gpd.GeoSeries:

@@ -9,10 +9,11 @@ import pyproj
 import pytest
 from browsing import needs_chromium, watch_page
 from core_install import BLOCK
-from known_flow import CENTRE, make_channel, make_flow, with_years
+from known_flow import CENTRE, make_channel, make_flow, point, with_years
 from yearly_maps import with_time_axis
 
 from gdiv.figures.report_contents import COMPANIONS
+from gdiv.maps.rounding import format_value
 from gdiv.study.stored.output_folder import check_outputs
 from gdiv.study.stored.outputs import Context, save_product
 from gdiv.study.stored.replaced import Replaced
@@ -78,6 +79,24 @@ def test_the_map_answers_clicks_without_a_network(folder, browser, width):
     page.click("#closer")
     assert "55.0 ± 2.0" in click(page, 200, 420)
     assert not errors and len([url for url in requests if not url.startswith("data:")]) == 1
+    page.close()
+
+
+@needs_chromium
+def test_a_click_shows_the_numbers_of_the_series_of_that_point(browser, tmp_path):
+    noise = np.random.default_rng(0).lognormal(0, 2, (2, 100, 200)).astype("f4")
+    stack = with_years(make_flow(lambda x, y: 10 * noise))
+    for number, year in enumerate((2021, 2022, 2023)):
+        stack[f"v_change_error_{year}"] *= np.roll(noise[0], number + 1)
+    page = browser.new_page(viewport={"width": 1200, "height": 1200})
+    page.goto(stack.gdiv.to_report(tmp_path / "report.html").as_uri())
+    places = [(east, 155 - east // 100 * 10) for east in range(-895, 900, 200)]
+    series = stack.gdiv.series([point(*place) for place in places])
+    for place, (_, rows) in zip(places, series.groupby("name", sort=False), strict=True):
+        shown = click(page, *place)
+        for row in rows.itertuples():
+            assert f"{row.year}\t{format_value(row.value, row.change_error)} m/yr" in shown
+        assert f"Trend\t{format_value(row.trend, row.trend_error)} m/yr" in shown
     page.close()
 
 

@@ -10,7 +10,7 @@ function append(parent, name, text = "", attributes = {}) {
   return parent.appendChild(element);
 }
 
-// With the digits of format_value in maps/headline.py, which follow the error.
+// With the digits of format_value in maps/rounding.py, which follow the error.
 function format({ value, error }, unit) {
   if (isNaN(value)) return "no value";
   if (isNaN(error)) return `${value.toFixed(1)} ${unit}`;
