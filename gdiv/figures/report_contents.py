@@ -90,7 +90,7 @@ class Contents:
         if is_stack(velocity) and profile is not None:
             figures["profile_in_time.png"] = graphs.plot_profile_in_time(profile)
         if speed_maps.has_trend(velocity):
-            figures["trend.png"] = speed_maps.plot_trend(velocity, image)
+            figures["trend.png"] = speed_maps.plot_trend(velocity)
         return {name: style.as_png(figure, velocity) for name, figure in figures.items()}
 
 

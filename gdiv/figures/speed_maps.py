@@ -42,7 +42,7 @@ from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.grid import require_crs
 
 #: Longer side of the large map, inches.
-MAP_SIDE = 8.0
+MAP_SIDE = 6.5
 #: Room for the title of a figure, and for a row of its legend; inches.
 HEADING, LEGEND_ROW = 0.45, 0.2
 #: Hatching of each doubt. That of a whole pair is sparse, because it covers the map.
@@ -221,7 +221,7 @@ def plot_trend(velocity: xr.Dataset, image: Image | None = None) -> Figure:
         _fill(axis, area, velocity, colour, hatch, INK)
         handles.append(Patch(facecolor=colour, edgecolor=INK, lw=0, hatch=hatch, label=label))
     _draw_margin(axis, ice, velocity, INK)
-    axis.set(anchor="C", frame_on=False)
+    axis.set(anchor="C", frame_on=False)  # without a scene, the ground is then white
     figure.legend(handles=handles, loc="lower center", ncols=2)
     panels.draw_scale_bar(axis, ice)
     draw_title(axis, "Trend of the speed", velocity)
@@ -269,7 +269,7 @@ def _on_map(shapes: gpd.GeoSeries, kind: str, velocity: xr.Dataset) -> gpd.GeoSe
 def _make_map(shape: tuple[int, ...], legend_height: float) -> Axes:
     """Make the axes of one large map; its colour bar takes a fifth of their width."""
     height, width = MAP_SIDE * np.array(shape) / max(shape)
-    width, height = 1.25 * max(width, MAP_SIDE / 2), max(height, MAP_SIDE / 4)
+    width, height = 1.25 * max(width, 0.6 * MAP_SIDE), max(height, MAP_SIDE / 4)
     left, bottom, right = 0.8, 0.55 + legend_height, 0.3
     size = left + width + right, bottom + height + HEADING
     axis: Axes = make_figure(size, (left, bottom, right, HEADING))[1]

@@ -27,7 +27,8 @@ def test_speed_in_time_has_the_years_and_their_error_of_change(stack):
 
 def test_a_gap_in_one_year_of_an_older_stack_is_no_change():
     steady = with_time_axis(with_years(make_channel(), dict.fromkeys([2021, 2022, 2023], 1)))
-    steady.annual_v[0, 30:70] = steady.annual_v[1] = np.nan
+    for name in ("annual_v", "annual_vx"):
+        steady[name][0, 30:70] = steady[name][1] = np.nan
     first, missing, last = average_years(steady.drop_vars("glacier_speed")).v
     assert first == last and np.isnan(missing)
 

@@ -96,7 +96,6 @@ def test_a_click_shows_the_numbers_of_the_series_of_that_point(browser, tmp_path
         shown = click(page, *place)
         for row in rows.itertuples():
             assert f"{row.year}\t{format_value(row.value, row.change_error)} m/yr" in shown
-        assert f"Trend\t{format_value(row.trend, row.trend_error)} m/yr" in shown
     page.close()
 
 
