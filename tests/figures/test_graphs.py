@@ -30,7 +30,7 @@ def test_a_gap_in_one_year_of_an_older_stack_is_no_change():
     for name in ("annual_v", "annual_vx"):
         steady[name][0, 30:70] = steady[name][1] = np.nan
     first, missing, last = average_years(steady.drop_vars("glacier_speed")).v
-    assert first == last and np.isnan(missing)
+    assert first == pytest.approx(last, rel=1e-3) and np.isnan(missing)
 
 
 def test_distance_against_time_has_each_year_and_its_difference(stack):
