@@ -3,6 +3,7 @@ from .front_page import publish_page as publish_page
 from .mean_maps import (
     open_layers as open_layers,
     open_means as open_means,
+    publish_layers as publish_layers,
     score_means as score_means,
 )
 from .paper_years import match_other_years as match_other_years

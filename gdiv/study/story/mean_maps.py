@@ -1,6 +1,7 @@
 """The mean maps of all years, and the one score that notebooks, terminal and README state."""
 
 from collections.abc import Mapping
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -102,6 +103,42 @@ def open_layers(
         table = stakes.dropna().round(1).rename_axis("name").reset_index()
         layers[method_label(name)] = xr.Dataset(shown | {"scene": grey}), table
     return layers
+
+
+def publish_layers(study: Study, stack: xr.Dataset) -> None:
+    """Show the interactive map of notebook 07 with the stack, and save it beside its product.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        Study that has the results of notebook 06.
+    stack : xarray.Dataset
+        The stack's velocity.
+    """
+    import holoviews as hv
+    import holoviews.plotting.bokeh
+    from hvplot import hvPlot
+
+    hv.Store.set_current_backend("bokeh")
+    limit = study.speed_limit()
+    frame: dict[str, Any] = {"x": "x", "y": "y", "xaxis": None, "yaxis": None, "data_aspect": 1}
+    colours: dict[str, dict[str, Any]] = {
+        "speed": {"cmap": "viridis", "clim": (0, limit), "clabel": "m/yr"},
+        "error": {"cmap": "magma", "clim": (0, limit / 5), "clabel": "m/yr"},
+        "flagged": {"cmap": ["lightblue", "orangered"], "clim": (0, 1), "clabel": "flagged"},
+    }
+    marks = {"c": "surveyed", "line_color": "white", "size": 120, "colorbar": False}
+    hover = {"hover_cols": "all", "hover_tooltips": ["name", "surveyed", "mapped"]}
+    panels = []
+    for label, (maps, stakes) in open_layers(study, stack).items():
+        scene = hvPlot(maps.scene).image(cmap="gray", colorbar=False, hover=False, **frame)
+        circles = hvPlot(stakes).points(**(marks | hover | colours["speed"] | frame))
+        for name in map(str, maps.drop_vars("scene")):
+            options = colours[name] | frame | {"hover_tooltips": [name]}
+            image = hvPlot(maps[name]).image(frame_width=250, **options)
+            panel = scene * image * circles if name == "speed" else scene * image
+            panels.append(panel.opts(title=f"{label}: {name}", fontscale=0.8))
+    study.publish_map(hv.Layout(panels).cols(3), "stack/map.html")
 
 
 def score_means(study: Study, maps: Mapping[str, xr.Dataset], figure: str = "") -> pd.DataFrame:
