@@ -21,7 +21,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.maps.flags import is_trusted
 from gdiv.twin.tongues import Tongue, draw_tongue
 
-FIRST_SEED = 2000
+FIRST_SEED = 3000
 TONGUES = 120
 #: Kinds of change, in turn. Half of the tongues are steady, since false alarms are rare.
 KINDS = ("steady", "slowing", "steady", "snout", "steady", "surge")

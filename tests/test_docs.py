@@ -58,12 +58,9 @@ def folder(tmp_path_factory):
     for name, shape in shapes.items():
         gpd.GeoDataFrame(geometry=[shape], crs=32632).to_file(folder / f"{name}.gpkg")
 
-    pair = gdiv.open_pair(
-        folder / "scene_20200803.tif",
-        folder / "scene_20210808.tif",
-        outline=folder / "glacier.gpkg",
+    velocity = gdiv.velocity_from_stack(
+        gdiv.open_stack(folder / "scenes", outline=folder / "glacier.gpkg")
     )
-    velocity = gdiv.velocity_from_pair(pair)
     velocity.gdiv.to_zarr(folder / "velocity" / "velocity.zarr")
     for file in velocity[["vx", "vy"]].gdiv.to_geotiff(folder):
         file.rename(folder / f"its_live_{file.name}")
@@ -92,5 +89,6 @@ def test_examples_of_a_page_run(folder, page):
 @pytest.mark.slow
 def test_flux_of_the_example_follows_from_the_motion(folder):
     ran = run_examples(folder, "docs/products.md", "print(flux)")
-    # 30 m/yr to the east, through a gate of 1800 m from south to north and 200 m of ice.
-    assert float(ran.stdout) == pytest.approx(30 * 1800 * 200, rel=0.1)
+    # 30 m/yr to the east, through a gate of 1800 m from south to north and 200 m of ice;
+    # the default depth factor is 0.9.
+    assert float(ran.stdout) == pytest.approx(0.9 * 30 * 1800 * 200, rel=0.1)

@@ -29,7 +29,8 @@ def read_where(where: Where | None, velocity: xr.Dataset) -> gpd.GeoDataFrame | 
     crs = require_crs(velocity).rio.crs
     box = velocity[["x", "y"]].rio.write_crs(crs).rio.transform_bounds(4326)
     is_list = isinstance(where, list | tuple | np.ndarray) and not _is_position(where)
-    parts = [_read_one(each, box, crs) for each in (where if is_list else [where])]
+    places: Any = where if is_list else [where]
+    parts = [_read_one(each, box, crs) for each in places]
     if not parts:
         raise ProductError("the list of places is empty; pass at least one, or None for all ice")
     return pd.concat(parts, ignore_index=True)
@@ -44,7 +45,7 @@ def _read_one(where: Any, box: Box, crs: Any) -> gpd.GeoDataFrame:
     if isinstance(where, str) and (match := POSITION.fullmatch(as_position(where.strip()))):
         where = float(match[1]), float(match[2])
     if _is_position(where):
-        where = _as_point(*where, box)
+        where = _as_point(where[0], where[1], box)
     elif isinstance(where, str | Path) and Path(where).suffix.lower() in TABLE_SUFFIXES:
         where = read_stake_points(Path(where), box, crs)
     elif type(where) is pd.DataFrame:

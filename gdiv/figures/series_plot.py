@@ -3,6 +3,7 @@
 import textwrap
 from math import ceil
 from string import ascii_lowercase
+from typing import Any
 
 import matplotlib.dates as mdates
 import matplotlib.pyplot as plt
@@ -65,12 +66,14 @@ def plot_series(series: pd.DataFrame) -> Figure:
     for axis in axes.flat[len(places) :]:
         axis.remove()
 
-    entries = {}
+    entries: dict[str, Any] = {}
     for axis in figure.axes:
         entries |= {
             label: each for each, label in zip(*axis.get_legend_handles_labels(), strict=True)
         }
-    figure.legend(entries.values(), entries, loc="outside lower center", ncols=min(2 * columns, 4))
+    figure.legend(
+        entries.values(), entries.keys(), loc="outside lower center", ncols=min(2 * columns, 4)
+    )
     marks = [f"speeds within the {part}s" for part in series.get(PART_OF_YEAR, [])[:1]]
     marks += ["synthetic images"] * ("synthetic" in series)
     if marks:
@@ -92,7 +95,7 @@ def _draw_place(axis: Axes, rows: pd.DataFrame) -> str:
     middle = (start + end) / 2
 
     # 1. Draw each year as long as its period, in front of the error that includes the shared part.
-    whole = {"color": INK, "alpha": 0.1, "lw": 0, "label": "whole error (1σ)"}
+    whole: dict[str, Any] = {"color": INK, "alpha": 0.1, "lw": 0, "label": "whole error (1σ)"}
     axis.bar(middle, 2 * error, end - start, value - error, **whole)
     axis.hlines(value, start, end, color=BLUE, lw=1.2)
     axis.errorbar(

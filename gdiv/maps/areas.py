@@ -11,6 +11,7 @@ import xarray as xr
 
 from gdiv.base.errors import listed
 from gdiv.maps.field import Field, ProductError, Samples, each_period
+from gdiv.maps.flags import is_trusted
 from gdiv.maps.same_ice import LARGE_GAP, average_same_ice
 from gdiv.maps.shapes import (
     CHECK_PLACE,
@@ -20,7 +21,7 @@ from gdiv.maps.shapes import (
     tabulate_features,
 )
 from gdiv.maps.standard_errors import error_of_mean, stated_length
-from gdiv.maps.years import annual_velocity, each_year
+from gdiv.maps.years import annual_velocity, each_year, join_years
 from gdiv.pixels.arrays import Image, Mask
 
 SQUARE_METRES_PER_KM2 = 1e6
@@ -73,7 +74,8 @@ def average_shapes(
 ) -> list[list[Row]]:
     """Average polygons or points, or all ice without `shapes`; each period has a row for each."""
     # 1. Sample one period after the other, so that only one of them is in memory.
-    labels, samples = [], []
+    labels: list[Row] = []
+    samples = []
     places: list[Any] = []
     for label, field in each_period(velocity):
         if not labels:
@@ -190,12 +192,16 @@ def average_years(stack: xr.Dataset) -> pd.DataFrame:
 
     The error is that of change. A stack states these means itself, so a thinned one gives them too.
     """
-    years = annual_velocity(stack)
-    table = pd.DataFrame([row for (row,) in average_shapes(years, None)])
+    if states_change(stack):
+        years = join_years(stack, ["v", "flags"])
+        measured = np.isfinite(years.v.values).reshape(years.sizes["year"], -1)
+        trusted = measured & is_trusted(years["flags"]).reshape(measured.shape)
+        table = pd.DataFrame({name: years[name].values for name in ("year", "start", "end")})
+        table["doubted"] = 1 - trusted.sum(1) / max(trusted.any(0).sum(), 1)
+        return table.assign(v=years.glacier_speed.values, error=years.glacier_speed_error.values)
+    table = pd.DataFrame([row for (row,) in average_shapes(annual_velocity(stack), None)])
     table = table.reindex(columns=["year", "start", "end", "v", "v_change_error", "hidden"])
     table = table.rename(columns={"v_change_error": "error", "hidden": "doubted"})
-    if states_change(stack):
-        table = table.assign(v=years.glacier_speed.values, error=years.glacier_speed_error.values)
     return table.fillna({"doubted": 1})
 
 

@@ -1,7 +1,7 @@
 """Name the season of each scene after a year, and select scenes by these years."""
 
-from collections.abc import Sequence
 from numbers import Integral
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -39,7 +39,7 @@ def name_seasons(dates: pd.DatetimeIndex, latitude: float | None) -> npt.NDArray
     return (numbers + np.floor(np.mean(years - numbers))).astype(np.int64)
 
 
-def select_seasons(dates: pd.DatetimeIndex, latitude: float, years: Sequence[int]) -> Mask:
+def select_seasons(dates: pd.DatetimeIndex, latitude: float, years: Any) -> Mask:
     """Find the dates from a first to a last season; `years` may also list all between them."""
     given = list(years) if np.iterable(years) else []
     is_whole = len(given) >= 2 and all(isinstance(year, Integral) for year in given)

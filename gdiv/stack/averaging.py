@@ -25,9 +25,10 @@ ANNUAL_REACH = 60
 SEASONAL = 0.2
 #: Usual difference of a year from the mean speed of a glacier; warped scenes hide no more.
 YEARLY = 0.1
-#: Part of the solver's error of change that is noise of single years. Steady ice then has a
-#: significant trend in about one place of twenty; `bench/series.py` measures that on other seeds.
-INDEPENDENT = 0.7
+#: Part of the solver's error of change that steady ice shows, and the part of a local change that
+#: the stack finds. `bench/series.py` checks the resulting errors on other seeds.
+NOISE = 0.6
+FOUND = 0.5
 #: Blocks of which all cells enter the percentiles, at most a million; more blocks are thinned.
 SAMPLED_BLOCKS = 16
 
@@ -107,15 +108,14 @@ class Periods:
     def change_error(self, span: Span, block: Block) -> Image:
         """Estimate the error of the speed that one period does not share with the others."""
         period, speed = self.history(block).periods[span], np.hypot(*block.velocity.T)
-        parts = (
-            INDEPENDENT * np.hypot(period.error * speed, _hidden(block, period)),
-            period.extra_error,
-            period.change * np.hypot(*block.assessment.sigma.T) / np.sqrt(2),
-            # The stack finds about half of a local change, and cannot tell where it lacks the rest.
-            period.local * speed,
-            np.full(len(speed), _typical(block, period.local * speed)),
-        )
-        return np.linalg.norm(parts, axis=0)
+        largest = np.hypot(period.error * speed, _hidden(block, period))
+        # The solver's error allows for local change that goes unseen. The stack finds about half of
+        # such a change, so one that shows little anywhere on the ice has also missed little.
+        local = np.hypot(period.local * speed, _typical(block, period.local * speed)) / FOUND
+        own = np.minimum(np.hypot(NOISE * largest, local), largest)
+        # A speed that is too low or too high changes by too little or too much.
+        scaled = period.change * np.hypot(*block.assessment.sigma.T) / np.sqrt(2)
+        return np.linalg.norm([own, scaled, period.extra_error], axis=0)
 
     def _average(self, block: Block, values: Callable[[Period], Any]) -> Image:
         """Average the periods that were measured, by their lengths."""
