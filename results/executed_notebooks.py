@@ -35,7 +35,7 @@ PROGRESS = re.compile(r"^(saved |published |.*\d%\|).*\n?", re.MULTILINE)
 CELL_FILE = re.compile(r"^\S*ipykernel_\d+\S*: ", re.MULTILINE)
 #: The interactive maps, of which GitHub can show only a picture, and its size.
 MAPS = {"07": "products/map.html", "11": "products/stack/map.html"}
-MAP_SIZE = (1040, 1000)
+MAP_SIZE = (860, 820)
 CREDIT = (
     "This copy was run on real Sentinel-2 scenes of the Rhone Glacier, by `make real`. "
     "They are masked to the ice, so there is no stable ground. "

@@ -25,7 +25,7 @@ SAMPLED_SIDE = 300
 FAST_QUANTILE = 0.995
 #: Frame of a page in a notebook. JupyterLab shows its text instead if the notebook is not trusted.
 FRAME = (
-    '<iframe title="{title}" style="width: 100%; height: 1020px; border: 0" srcdoc="{page}">To see '
+    '<iframe title="{title}" style="width: 100%; height: 840px; border: 0" srcdoc="{page}">To see '
     "the map, run this cell or trust the notebook, or open the map.html named above.</iframe>"
 )
 

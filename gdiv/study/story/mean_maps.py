@@ -135,7 +135,7 @@ def publish_layers(study: Study, stack: xr.Dataset) -> None:
         circles = hvPlot(stakes).points(**(marks | hover | colours["speed"] | frame))
         for name in map(str, maps.drop_vars("scene")):
             options = colours[name] | frame | {"hover_tooltips": [name]}
-            image = hvPlot(maps[name]).image(frame_width=250, **options)
+            image = hvPlot(maps[name]).image(frame_width=190, **options)
             panel = scene * image * circles if name == "speed" else scene * image
             panels.append(panel.opts(title=f"{label}: {name}", fontscale=0.8))
     study.publish_map(hv.Layout(panels).cols(3), "stack/map.html")
