@@ -99,7 +99,7 @@ def write_paragraph(field: Field) -> str:
         f"We measured the surface velocity with {attributes.get('source', 'gdiv')}, which extends "
         "the work of Tlhomole et al. (2023).",
         *_describe_scenes(field),
-        *(_describe_stack(field) if _is_one_fit(attributes) else [_describe_pairs(attributes)]),
+        *(_describe_stack(field) if _is_one_fit(attributes) else [_describe_other(attributes)]),
         _describe_grid(field),
         *_describe_flags(field),
     ]
@@ -197,8 +197,10 @@ def _name_registration(attributes: Attributes) -> str:
     return str(attributes.get("registration", "ice" if lacks_ground else ""))
 
 
-def _describe_pairs(attributes: Attributes) -> str:
-    """Describe a map that an earlier release stored: a joint one, of composites or of pairs."""
+def _describe_other(attributes: Attributes) -> str:
+    """Describe the mosaic of a region, or a map of a method that only earlier releases had."""
+    if attributes.get("matcher") == "stack":
+        return "The map joins several glaciers, each from one fit to all of its scenes."
     matcher = f" with the matcher {attributes['matcher']}" if "matcher" in attributes else ""
     if "reach" in attributes:
         return f"All pairs of the co-registered scenes were matched at once{matcher}."

@@ -55,6 +55,11 @@ def test_a_foreign_map_is_not_credited_to_gdiv():
     assert "gdiv" not in describe_methods(Contents(make_channel(), Context()))
 
 
+def test_the_mosaic_of_a_region_is_no_map_of_pairs():
+    mosaic = make_channel().assign_attrs(source="gdiv 1.0", matcher="stack")
+    assert "several glaciers" in write_paragraph(Field(mosaic))
+
+
 @pytest.mark.slow
 def test_the_paragraph_follows_the_options_and_the_ground_of_a_run():
     cube = make_cube(masked=False)
