@@ -28,7 +28,7 @@ REFERENCES = {
     "Glen, 1955": "Glen, J. W. (1955). The creep of polycrystalline ice. Proceedings of the Royal "
     "Society A, 228, 519–538. doi:10.1098/rspa.1955.0066",
     "Teed and Deng, 2020": "Teed, Z. and Deng, J. (2020). RAFT: Recurrent all-pairs field "
-    "transforms for optical flow. European Conference on Computer Vision, 402–419. "
+    "transforms for optical flow. European Conference on Computer Vision. "
     "doi:10.1007/978-3-030-58536-5_24",
     "Tlhomole et al.": "Tlhomole, J. B., Piggott, M. D. and Hughes, G. O. (2023). Deep Glacier "
     "Image Velocimetry: Mapping glacier velocities from Sentinel-2 imagery with deep learning. "
