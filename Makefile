@@ -13,8 +13,8 @@ help:  ## list the commands
 
 # Short trainings; binder/demo has the same options.
 STORY := -p steps=300 -p joint_steps=200
-study: $(ENV)/study.ready  ## run the study on the synthetic Mer de Glace
-	$(RUN)/gdiv run mer-de-glace $(STORY) $(OPTIONS)
+study: $(ENV)/study.ready  ## run the study on the synthetic valley glacier
+	$(RUN)/gdiv run synthetic $(STORY) $(OPTIONS)
 
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys, and Zmutt (73 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
@@ -95,7 +95,7 @@ links: $(ENV)/study.ready  ## add this fork's badges for Binder, Colab and Codes
 # Before the demo has run, `make lab` opens the stored notebooks. JupyterLab starts in the checkout, so that links
 # to its pages work, unless the run is elsewhere. PATH is for `!gdiv` in cells. The default manager of
 # extensions would contact PyPI.
-STUDY := $(if $(wildcard runs/mer-de-glace-demo/notebooks/*.ipynb),runs/mer-de-glace-demo,.)
+STUDY := $(if $(wildcard runs/synthetic-demo/notebooks/*.ipynb),runs/synthetic-demo,.)
 lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=folder selects another run
 	@set -- "$(STUDY)"/notebooks/*.ipynb; \
 	test -f "$$1" || { echo "STUDY=$(STUDY) is not the folder of a run" >&2; exit 1; }; \

@@ -7,6 +7,82 @@
 gdiv_format: 2
 
 glaciers:
+  synthetic: # the demo; it is invented, and lies in the open Mediterranean Sea
+    label: valley glacier
+    country: invented
+    source: twin
+    bbox: [7.0179, 42.9079, 7.0846, 42.9608]
+    epsg: 32632
+    tile: 32TLN
+    season: {start: "06-15", end: "10-15"}
+    pairing: {rule: annual}
+    years: {train: [2021, 2022], validation: [2020, 2021]}
+    speed: [0, 90]
+    stakes: # their speeds are those of the rendered ice
+      - {name: Upper, lon: 7.03839, lat: 42.92277, speed: {}, source: invented}
+      - {name: Middle, lon: 7.04075, lat: 42.94334, speed: {}, source: invented}
+      - {name: Lower, lon: 7.02676, lat: 42.95653, speed: {}, source: invented}
+    twin: # points of a centreline: longitude, latitude, half width, speed
+      elevation: [1500, 2450]
+      relief: 1100
+      snow_line: 2750
+      years: [2020, 2021, 2022]
+      branches:
+        - name: trunk
+          ogives: true
+          debris: 0.4
+          points:
+            - [7.04469, 42.89401, 620, 110]
+            - [7.04070, 42.90385, 520, 92]
+            - [7.03794, 42.91371, 470, 78]
+            - [7.03839, 42.92277, 440, 69.5]
+            - [7.04116, 42.92818, 420, 62]
+            - [7.04469, 42.93273, 400, 52]
+            - [7.04492, 42.93724, 400, 43]
+            - [7.04335, 42.94037, 400, 38]
+            - [7.04075, 42.94334, 390, 34]
+            - [7.03748, 42.94747, 370, 29]
+            - [7.03370, 42.95101, 340, 25]
+            - [7.02992, 42.95409, 320, 21]
+            - [7.02676, 42.95653, 300, 18]
+            - [7.02238, 42.95982, 270, 13]
+            - [7.01674, 42.96332, 230, 8]
+        - name: tributary
+          debris: 0.7
+          points:
+            - [7.09137, 42.90921, 480, 52]
+            - [7.08007, 42.91803, 420, 45]
+            - [7.07506, 42.92154, 380, 41]
+            - [7.06880, 42.92594, 330, 37]
+            - [7.06134, 42.92942, 300, 34]
+            - [7.05393, 42.93109, 280, 32]
+            - [7.04895, 42.93370, 260, 31]
+            - [7.04589, 42.93771, 230, 31]
+        - name: eastern branch # narrow: half-widths of 5 to 18 pixels
+          debris: 0.3
+          points:
+            - [7.06918, 42.95345, 30, 2]
+            - [7.06852, 42.95335, 100, 6]
+            - [7.06747, 42.95305, 150, 14]
+            - [7.06538, 42.95215, 175, 26]
+            - [7.06195, 42.95086, 150, 30]
+            - [7.05842, 42.94846, 110, 27]
+            - [7.05366, 42.94667, 85, 22]
+            - [7.04843, 42.94338, 60, 16]
+            - [7.04414, 42.94139, 60, 14]
+        - name: western branch # narrow; it ends before it reaches the main glacier
+          debris: 0.2
+          points:
+            - [7.01817, 42.93613, 30, 2]
+            - [7.01874, 42.93633, 95, 6]
+            - [7.01979, 42.93663, 145, 16]
+            - [7.02179, 42.93733, 165, 30]
+            - [7.02484, 42.93932, 130, 32]
+            - [7.02864, 42.94072, 95, 25]
+            - [7.03169, 42.94271, 70, 15]
+            - [7.03322, 42.94341, 50, 7]
+            - [7.03379, 42.94371, 20, 2]
+
   mer-de-glace:
     label: Mer de Glace
     country: France
@@ -23,66 +99,6 @@ glaciers:
       - {name: Tacul, lon: 6.93652, lat: 45.89188, speed: {2018: 71.7, 2019: 69.4, 2020: 69.5, 2021: 68.9, 2022: 75.5}, source: "GLACIOCLIM, quoted"}
       - {name: Trélaporte, lon: 6.93893, lat: 45.91245, speed: {2016: 39.0, 2020: 34.1, 2021: 31.5, 2022: 32.3}, source: "GLACIOCLIM, quoted"}
       - {name: Échelets, lon: 6.92416, lat: 45.92560, speed: {2018: 18.0, 2022: 12.3}, source: "GLACIOCLIM, quoted"}
-    twin: # the centrelines pass through the stakes and match the stake speeds there
-      elevation: [1500, 2450]
-      relief: 1100
-      snow_line: 2750
-      years: [2020, 2021, 2022]
-      branches:
-        - name: Mer de Glace
-          ogives: true
-          debris: 0.4
-          points:
-            - [6.94325, 45.86315, 620, 110]
-            - [6.93902, 45.87298, 520, 92]
-            - [6.93608, 45.88283, 470, 78]
-            - [6.93652, 45.89188, 440, 69.5]
-            - [6.93941, 45.89729, 420, 62]
-            - [6.94311, 45.90185, 400, 52]
-            - [6.94333, 45.90636, 400, 43]
-            - [6.94167, 45.90948, 400, 38]
-            - [6.93893, 45.91245, 390, 34]
-            - [6.93547, 45.91657, 370, 29]
-            - [6.93148, 45.92010, 340, 25]
-            - [6.92749, 45.92317, 320, 21]
-            - [6.92416, 45.92560, 300, 18]
-            - [6.91954, 45.92888, 270, 13]
-            - [6.91360, 45.93237, 230, 8]
-        - name: Leschaux
-          debris: 0.7
-          points:
-            - [6.99230, 45.87843, 480, 52]
-            - [6.98038, 45.88722, 420, 45]
-            - [6.97510, 45.89072, 380, 41]
-            - [6.96850, 45.89511, 330, 37]
-            - [6.96064, 45.89857, 300, 34]
-            - [6.95284, 45.90023, 280, 32]
-            - [6.94759, 45.90283, 260, 31]
-            - [6.94435, 45.90683, 230, 31]
-        - name: Charpoua # narrow: half-widths of 5 to 18 pixels
-          debris: 0.3
-          points:
-            - [6.9688, 45.9226, 30, 2]
-            - [6.9681, 45.9225, 100, 6]
-            - [6.9670, 45.9222, 150, 14]
-            - [6.9648, 45.9213, 175, 26]
-            - [6.9612, 45.9200, 150, 30]
-            - [6.9575, 45.9176, 110, 27]
-            - [6.9525, 45.9158, 85, 22]
-            - [6.9470, 45.9125, 60, 16]
-            - [6.9425, 45.9105, 60, 14]
-        - name: Thendia # narrow; it ends before it reaches the main glacier
-          debris: 0.2
-          points:
-            - [6.9152, 45.9052, 30, 2]
-            - [6.9158, 45.9054, 95, 6]
-            - [6.9169, 45.9057, 145, 16]
-            - [6.9190, 45.9064, 165, 30]
-            - [6.9222, 45.9084, 130, 32]
-            - [6.9262, 45.9098, 95, 25]
-            - [6.9294, 45.9118, 70, 15]
-            - [6.9310, 45.9125, 50, 7]
-            - [6.9316, 45.9128, 20, 2]
     references:
       - doi:10.3390/rs11212498
 
@@ -101,23 +117,6 @@ glaciers:
     stakes:
       - {name: P4, lon: 6.97522, lat: 45.96254, speed: {2020: 47.5, 2021: 46.4, 2022: 45.0}, source: "GLACIOCLIM, quoted"}
       - {name: P5, lon: 6.98580, lat: 45.95292, speed: {2020: 49.5, 2021: 47.4, 2022: 49.4}, source: "GLACIOCLIM, quoted"}
-    twin:
-      elevation: [1900, 2750]
-      relief: 900
-      snow_line: 2800
-      years: [2020, 2021, 2022]
-      branches:
-        - name: Argentière
-          debris: 0.2
-          points:
-            - [7.0350, 45.9270, 520, 60]
-            - [7.0120, 45.9370, 480, 56]
-            - [6.9970, 45.9450, 430, 52]
-            - [6.9858, 45.9529, 380, 49.5]
-            - [6.9752, 45.9625, 330, 47.5]
-            - [6.9690, 45.9690, 270, 42]
-            - [6.9640, 45.9760, 200, 25]
-            - [6.9600, 45.9830, 130, 10]
 
   aletsch:
     label: Aletsch
@@ -131,22 +130,6 @@ glaciers:
     pairing: {rule: annual}
     years: {train: [2021, 2022], validation: [2020, 2021]}
     speed: [0, 200]
-    twin:
-      elevation: [1900, 2800]
-      relief: 1000
-      snow_line: 3000
-      years: [2020, 2021, 2022]
-      branches:
-        - name: Great Aletsch
-          debris: 0.15
-          points:
-            - [8.0250, 46.5150, 900, 190]
-            - [8.0330, 46.5000, 850, 180]
-            - [8.0430, 46.4800, 780, 165]
-            - [8.0520, 46.4600, 740, 145]
-            - [8.0560, 46.4450, 700, 125]
-            - [8.0480, 46.4300, 650, 105]
-            - [8.0300, 46.4180, 600, 90]
 
   kaskawulsh:
     label: Kaskawulsh
@@ -160,21 +143,6 @@ glaciers:
     pairing: {rule: annual}
     years: {train: [2021, 2022], validation: [2020, 2021]}
     speed: [0, 220]
-    twin:
-      elevation: [1100, 1700]
-      relief: 700
-      snow_line: 2000
-      years: [2020, 2021, 2022]
-      branches:
-        - name: Kaskawulsh
-          debris: 0.3
-          points:
-            - [-139.2600, 60.7330, 1900, 205]
-            - [-139.1900, 60.7400, 1850, 195]
-            - [-139.1300, 60.7480, 1800, 180]
-            - [-139.0700, 60.7540, 1800, 165]
-            - [-139.0100, 60.7600, 1750, 150]
-            - [-138.9500, 60.7650, 1700, 140]
 
   perito-moreno:
     label: Perito Moreno
@@ -188,21 +156,6 @@ glaciers:
     pairing: {rule: interval, days: [10, 20]}
     years: {train: [2020], validation: [2020]}
     speed: [0, 900]
-    twin:
-      elevation: [190, 600]
-      relief: 700
-      snow_line: 1200
-      years: [2020]
-      branches:
-        - name: Perito Moreno
-          debris: 0.05
-          points:
-            - [-73.2100, -50.5400, 2400, 420]
-            - [-73.1600, -50.5200, 2300, 500]
-            - [-73.1200, -50.5050, 2200, 580]
-            - [-73.0850, -50.4900, 2100, 650]
-            - [-73.0550, -50.4780, 2000, 700]
-            - [-73.0250, -50.4670, 1900, 740]
     references:
       - doi:10.5194/tc-15-2115-2021
 
@@ -218,21 +171,6 @@ glaciers:
     pairing: {rule: annual}
     years: {train: [2021, 2022], validation: [2020, 2021]}
     speed: [0, 170]
-    twin:
-      elevation: [3900, 4400]
-      relief: 1500
-      snow_line: 5300
-      years: [2020, 2021, 2022]
-      branches:
-        - name: Baltoro
-          debris: 0.75
-          points:
-            - [76.4700, 35.7480, 1150, 140]
-            - [76.4200, 35.7440, 1100, 125]
-            - [76.3700, 35.7420, 1050, 110]
-            - [76.3300, 35.7400, 1000, 90]
-            - [76.2900, 35.7360, 950, 70]
-            - [76.2500, 35.7320, 900, 55]
 
   tasman:
     label: Tasman
@@ -246,21 +184,6 @@ glaciers:
     pairing: {rule: annual}
     years: {train: [2021, 2022], validation: [2020, 2021]}
     speed: [0, 120]
-    twin:
-      elevation: [900, 1300]
-      relief: 1100
-      snow_line: 2000
-      years: [2020, 2021, 2022]
-      branches:
-        - name: Tasman
-          debris: 0.6
-          points:
-            - [170.2400, -43.5500, 900, 110]
-            - [170.2280, -43.5650, 850, 95]
-            - [170.2120, -43.5820, 800, 80]
-            - [170.2000, -43.5980, 760, 60]
-            - [170.1930, -43.6150, 720, 40]
-            - [170.1880, -43.6350, 680, 25]
 
   jakobshavn:
     label: Sermeq Kujalleq (Jakobshavn Isbræ)
@@ -273,26 +196,8 @@ glaciers:
     pairing: {rule: interval, days: [5, 10]}
     years: {train: [2022], validation: [2022]}
     speed: [0, 9000]
-    twin:
-      elevation: [80, 600]
-      relief: 250
-      snow_line: 1200
-      years: [2022]
-      conditions: # a calving front that retreats, and mélange that drifts 80 m between two scenes
-        thinning: 12
-        front: {position: 0.72, advance: -900, drift: 80}
-      branches:
-        - name: Sermeq Kujalleq
-          debris: 0.0
-          points:
-            - [-49.2500, 69.1550, 3000, 4200]
-            - [-49.3600, 69.1600, 2900, 5000]
-            - [-49.4600, 69.1640, 2800, 5900]
-            - [-49.5700, 69.1670, 2700, 6900]
-            - [-49.6800, 69.1690, 2600, 7900]
-            - [-49.7800, 69.1700, 2500, 8600]
 
-  yahtse: # Landsat 8, one pair of 16 days; there is no twin
+  yahtse: # Landsat 8, one pair of 16 days
     label: Yahtse and Guyot
     country: United States
     # Without rgi, all ice of the inventory in the box counts: both glaciers, and their neighbours.
@@ -306,7 +211,7 @@ glaciers:
     max_cloud: 60 # percent, for the whole scene; the sky over the glaciers is clear
     speed: [0, 2500]
 
-  zmutt: # Sentinel-2; there is no twin
+  zmutt: # Sentinel-2
     label: Zmutt
     country: Switzerland
     # Without rgi, all ice of the inventory in the box counts, also that of neighbouring glaciers.
@@ -318,7 +223,7 @@ glaciers:
     years: {train: [2017, 2018], validation: [2017, 2018]}
     speed: [0, 40]
 
-  rhone: # Sentinel-2, with speeds from GPS; there is no twin
+  rhone: # Sentinel-2, with speeds from GPS
     label: Rhone Glacier
     country: Switzerland
     rgi: RGI60-11.01238
@@ -488,7 +393,7 @@ services:
       Gepatschferner: RGI60-11.00746
       Hintereisferner: RGI60-11.00897
       Kesselwandferner: RGI60-11.00787
-  scenes: [earth-search-c1, planetary-computer, planetary-computer-landsat] # none needs a login
+  scenes: [earth-search-c1, planetary-computer, planetary-computer-landsat] # for a glacier without a source; none needs a login
   itslive:
     mosaic: https://its-live-data.s3.amazonaws.com/velocity_mosaic/v2/static/cog/ITS_LIVE_velocity_120m_RGI{region}A_0000_v02_v.tif
     mosaic_period: 2014 to 2022
@@ -496,8 +401,8 @@ services:
 
 profiles:
   smoke:
-    label: a few pairs of the twin; takes minutes and is used by the tests
-    source: twin
+    label: a few pairs; takes minutes and is used by the tests
+    brief_by_name: true
     usable_scenes: [2, 3, 3]
     max_pairs: 4
     tile: 64
@@ -505,8 +410,8 @@ profiles:
     batch: 2
     chain: {split: space}
   demo:
-    label: the whole study on the twin; takes minutes on a CPU; the default
-    source: twin
+    label: the whole study at the size of a CPU; takes minutes; the default
+    brief_by_name: true
     usable_scenes: [4, 6, 8]
     max_pairs: 12
     tile: 64
@@ -514,9 +419,7 @@ profiles:
     batch: 3
     chain: {network: narrow, shifts: 3, split: space} # the paper's steps at the size of a CPU, scored on unseen ice
   full:
-    label: the real archive; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
-    source: earth-search-c1 # reprocessed with one elevation model, except for filled seasons and baseline 05.09
-    early_source: planetary-computer
+    label: all pairs; takes hours and needs a GPU for training. Pairs follow the rule of the glacier, within one orbit and with similar sun
     usable_scenes: [7, 10, 17]
     tile: 256
     train_steps: 20000
@@ -524,8 +427,6 @@ profiles:
     chain: {network: narrow, shifts: 3, split: space}
   paper:
     label: the paper's method at its size, with every pair of two seasons and a RAFT of the original size; needs a GPU
-    source: earth-search-c1 # reprocessed with one elevation model, except for filled seasons and baseline 05.09
-    early_source: planetary-computer
     pairing: paper
     usable_scenes: [7, 10, 17]
     tile: 256

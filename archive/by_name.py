@@ -32,7 +32,7 @@ COLLECTION = "classified"
 NAMED, LOCAL = "by-name", "from-folder"
 #: Identifier and name of the Rhone Glacier in the inventory; the twin gets a number of no glacier.
 RHONE = ("RGI2000-v7.0-G-11-01706", "Rhonegletscher")
-TWIN = ("RGI2000-v7.0-G-11-99999", "Mer de Glace")
+TWIN = ("RGI2000-v7.0-G-11-99999", "Synthetic")
 #: Class of thick cloud, and the brightest part of the ice, its snow, that is given this class.
 CLOUD = 9
 MISTAKEN = 0.4
@@ -53,7 +53,7 @@ def check_by_name(
     served = [item | {"collection": COLLECTION} for item in items]
     archive.load(describe_collection(COLLECTION, glacier), served)
     catalog = _write_catalog(archive, glacier, scenes)
-    name = "Rhone" if scenes else glacier.label
+    name = "Rhone" if scenes else TWIN[1]
     years = glacier.years.seasons[0], glacier.years.seasons[-1]
     archive.take_traffic()
     with environment(GDIV_CATALOG=str(catalog), XDG_CACHE_HOME=str(archive.folder / "cache")):

@@ -1,7 +1,7 @@
 """Run the study and `gdiv glacier` against a real STAC server on loopback, and check the results.
 
 `make archive` runs this script. It serves the Sentinel-2 scenes of the Rhone Glacier and compares
-the velocity with GPS. If these scenes are absent, it serves the synthetic twin of the Mer de Glace.
+the velocity with GPS. If these scenes are absent, it serves the synthetic glacier.
 The run in `runs/archive` is replaced, so that all of its requests are counted. `--resume`
 keeps it instead, and only runs the notebooks that are out of date, without the checks.
 """
@@ -44,7 +44,7 @@ WORKSPACE = ROOT / "runs" / "archive"
 PORTS = WORKSPACE / "ports.json"
 #: Glacier and source of the catalog, for the real scenes and for the twin.
 REAL = ("rhone", "earth-search-l1c")
-TWIN = ("mer-de-glace", "earth-search")
+TWIN = ("synthetic", "earth-search")
 #: Tolerated error of the bytes that `gdiv search` estimates, as a fraction.
 ESTIMATE_TOLERANCE = 0.3
 #: Largest misfit of the stack at the stakes of the twin, m/yr.
@@ -57,9 +57,17 @@ SIZES = ("usable_scenes", "max_pairs")
 TRAINING = {"train_steps": 2, "batch": 1}
 
 
+def served_glacier(key: str) -> Glacier:
+    """Take a glacier of the catalog; the synthetic one gets a place in Rhone's file of outlines."""
+    glaciers = load_catalog().glaciers
+    invented = {"rgi": "RGI60-11.99999", "outline": glaciers[REAL[0]].outline}
+    return glaciers[key].model_copy(update=invented if key == TWIN[0] else {})
+
+
 def write_catalog(archive: Archive, profile: str, reduced: bool) -> Path:
     """Write the catalog of the run: the address of the outlines, and the profile if reduced."""
     entries: dict[str, object] = {"services": {"outlines": [f"{archive.files_url}/rgi/"]}}
+    entries["glaciers"] = {TWIN[0]: served_glacier(TWIN[0]).model_dump(mode="json")}
     if reduced:
         profiles = load_catalog().profiles
         settings = profiles[profile].model_dump(mode="json", exclude_unset=True)
@@ -74,7 +82,7 @@ def fill_archive(archive: Archive, swiss: Path | None, profile: str) -> list[Ite
     """Load scenes and outline into the archive, put the stakes into the run; return the items."""
     catalog = load_catalog()
     key, source = REAL if swiss else TWIN
-    glacier = catalog.glaciers[key]
+    glacier = served_glacier(key)
     if swiss:
         items = write_real_scenes(swiss / key, glacier, archive.www, archive.files_url)
         outline = swiss / key / "outline.geojson"
@@ -186,7 +194,7 @@ def run_against(archive: Archive, swiss: Path | None, arguments: argparse.Namesp
     urls = archive.stac_url, archive.files_url
     write_json(PORTS, {"ports": [urlsplit(url).port for url in urls]})
     key, _ = REAL if swiss else TWIN
-    glacier = load_catalog().glaciers[key]
+    glacier = served_glacier(key)
     scenes = swiss and swiss / key
     with ThreadPoolExecutor() as pool:
         reference = scenes and pool.submit(solve_folder, scenes, WORKSPACE)
@@ -216,7 +224,7 @@ def find_scenes(named: str) -> Path | None:
     absent = "there are no real scenes of the Rhone Glacier (make data downloads them)"
     if os.environ.get("GDIV_REQUIRE_DATA") and not named:
         raise DataError(absent)
-    print(f"{absent}, so the synthetic twin of the Mer de Glace is served")
+    print(f"{absent}, so the synthetic glacier is served")
     return None
 
 

@@ -86,7 +86,7 @@ html_theme_options = {
 
 def setup(app):
     """Connect the functions below to Sphinx."""
-    app.add_config_value("study", "../runs/mer-de-glace-demo", "env")
+    app.add_config_value("study", "../runs/synthetic-demo", "env")
     app.connect("config-inited", copy_study)
     app.connect("config-inited", write_module_pages)
     app.connect("source-read", link_notebooks)

@@ -49,7 +49,7 @@ RECIPES = {
         ["python results/demo.py"],
         "costs.json",
         "study",
-        catalog="profiles.demo glaciers.mer-de-glace sources.twin",
+        catalog="profiles.demo glaciers.synthetic sources.twin",
         code="notebooks/0[1-8]*.ipynb notebooks/11*.ipynb",
         text="binder/demo",
     ),

@@ -10,11 +10,10 @@ import pytest
 from browsing import CHROMIUM
 from flavours import write_flavour
 from local_archive import judge
-from places import ROOT, file_source
+from places import ROOT, file_source, glacier_with_twin
 from real_sets import need_set
 from texture_pairs import make_clean_pairs
 
-from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.command.entry import COLLECTIONS
 from gdiv.scenes import access, archive, downloads, outlines, rasters
@@ -128,7 +127,7 @@ def unprivileged_user():
 @pytest.fixture(scope="session")
 def glacier():
     """Mer de Glace around the stake Tacul and the confluence, about 2.3 x 2.2 km."""
-    entry = load_catalog().glaciers["mer-de-glace"]
+    entry = glacier_with_twin("mer-de-glace")
     return entry.model_copy(update={"bbox": (6.9280, 45.8850, 6.9560, 45.9040)})
 
 
@@ -222,7 +221,7 @@ def clean_pairs():
 def smoke(tmp_path_factory):
     """The smoke profile, run once by the command."""
     folder = tmp_path_factory.mktemp("study")
-    command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(folder)]
+    command = ["run", "synthetic", "--profile", "smoke", "--workspace", str(folder)]
     assert main(command) == 0
     return folder
 

@@ -28,7 +28,7 @@ on_linux = pytest.mark.skipif(
 
 BINDER = ROOT / "binder"
 FIRST = "notebooks/00_the_study_on_one_page.ipynb"
-DEMO = "runs/mer-de-glace-demo"
+DEMO = "runs/synthetic-demo"
 
 # In this order: the packages are installed before the repository is copied, and thus cached.
 LINES = (
@@ -104,7 +104,7 @@ def test_the_image_opens_the_stored_notebooks_if_the_demo_fails(tmp_path):
     assert run_post_build(tmp_path, demo_status=1) == [
         "python -m pip install --no-cache-dir --no-deps --editable .",
         "jupyter lab workspaces import binder/workspace.json",
-        f"gdiv run mer-de-glace {story}",
+        f"gdiv run synthetic {story}",
     ]
     settings = tmp_path / "share" / "jupyter" / "lab" / "settings"
     assert (settings / "overrides.json").is_file()

@@ -22,15 +22,15 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     for name in ("GDIV_DATA", "XDG_CACHE_HOME"):  # notebook 09 then finds no real scenes
         monkeypatch.setenv(name, str(tmp_path / "empty"))
     twin = tmp_path / "twin"
-    open_study("mer-de-glace", "smoke", workspace=str(tmp_path)).scene_source()
+    open_study("synthetic", "smoke", workspace=str(tmp_path)).scene_source()
     scenes = write_flavour(twin, tmp_path / "scenes", "landsat")
     for name in ("outline.geojson", "stakes.geojson"):
         shutil.copy(twin / name, scenes)
     source = f"earth-search-landsat@{scenes / 'items.json'}"
-    run = ["run", "mer-de-glace", "--profile", "smoke"]
+    run = ["run", "synthetic", "--profile", "smoke"]
     run += ["--source", source, "--workspace", str(tmp_path / "study")]
     assert main(run) == 0
-    study = open_study("mer-de-glace", "smoke", source, str(tmp_path / "study"))
+    study = open_study("synthetic", "smoke", source, str(tmp_path / "study"))
     assert study.grid.resolution.x == 30
     claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
     assert claims["stakes.stack.sites"] == 3 and claims["means.stack.at_stakes"] < 30 / 5
@@ -42,7 +42,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     assert not [name for name in names if not name.startswith(synthetic)]
     stakes = scenes / "stakes.geojson"
     stakes.write_text(
-        stakes.read_text(encoding="utf-8").replace("Tacul", "Moved"), encoding="utf-8"
+        stakes.read_text(encoding="utf-8").replace("Upper", "Moved"), encoding="utf-8"
     )
     capsys.readouterr()
     assert main([*run, "--only", "09"]) == 0

@@ -167,7 +167,7 @@ def test_a_run_shows_its_search_its_chunks_and_words_instead_of_keys(smoke):
 
 @pytest.mark.run
 def test_the_rerun_within_a_notebook_shows_its_figure_and_leaves_the_run_alone(tmp_path):
-    command = ["run", "mer-de-glace", "--only", "09", "-p", "other=argentiere"]
+    command = ["run", "synthetic", "--only", "09", "-p", "other=synthetic"]
     assert main([*command, "--workspace", str(tmp_path)]) == 0
     content, text, _ = load(tmp_path / "notebooks" / NOTEBOOKS[9].name)
     cell = next(c for c, code in zip(content["cells"], text, strict=True) if "another_run" in code)
@@ -343,11 +343,11 @@ def test_a_parameter_that_is_edited_in_an_executed_notebook_takes_effect(lab, br
     open_in_lab(page, lab, "00_the_study_on_one_page", "run/notebooks")
     page.evaluate("""Array.from(window.jupyterapp.shell.currentWidget.content.model.cells)
         .filter(cell => cell.getMetadata("tags")?.includes("parameters"))
-        .forEach(({sharedModel: s}) => s.setSource(s.source.replace("mer-de-glace", "tasman")))""")
+        .forEach(({sharedModel: s}) => s.setSource(s.source.replace("synthetic", "tasman")))""")
     page.get_by_role("menuitem", name="Run", exact=True).click()
     page.get_by_text("Run All Cells", exact=True).click()
     shown = f"JSON.stringify(({CELLS}).at(-1).outputs)"
-    page.wait_for_function(f"{shown}.includes('synthetic Tasman')", timeout=120_000)
+    page.wait_for_function(f"{shown}.includes('Tasman')", timeout=120_000)
     assert "tasman-smoke" in str(page.evaluate(CELLS)), "it has a run of its own"
     page.screenshot(path=smoke.parent / "edited.png")
     page.close()

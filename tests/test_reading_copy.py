@@ -38,7 +38,7 @@ def test_the_parameters_of_a_run_are_valid_python(monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "results")
     from reading_copy import state_parameters
 
-    source = 'all_years: bool = False  # why\nglacier: str = "mer-de-glace"  # key'
+    source = 'all_years: bool = False  # why\nglacier: str = "synthetic"  # key'
     cell = {"source": source, "metadata": {"tags": ["parameters"]}}
     (stated,) = state_parameters([cell], {"all_years": True, "glacier": "rhone"})
     names = {}

@@ -19,7 +19,7 @@ def prepare(real, key, folder):
     """Find, judge, load and pair the scenes of a site, as in notebooks 01 and 02."""
     catalog = load_catalog()
     glacier = catalog.glaciers[key]
-    source = resolve_source(str(real / folder / "items.json"), catalog.profiles["smoke"])
+    source = resolve_source(str(real / folder / "items.json"))
     items = gdiv.find_items(source, glacier, sorted({*glacier.years.train}))
     grid = grid_of_items(items, source.image, glacier)
     outline = gdiv.read_outline(real / folder / "outline.geojson", glacier, grid)

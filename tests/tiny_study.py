@@ -126,7 +126,7 @@ class TinyStudy:
             ice = shapely.box(6.939, 45.939, 6.942 + value / 1000, 45.943)
             (self.root / "ice.geojson").write_text(shapely.to_geojson(ice))
         else:
-            profile = {"label": "tiny", "source": "twin", "usable_scenes": [1]}
+            profile = {"label": "tiny", "usable_scenes": [1]}
             profile |= {key: self.values[key] for key in ("max_pairs", "train_steps")}
             glacier = GLACIER | {"country": str(self.values["country"])}
             entries = {"glaciers": {"tiny": glacier}, "profiles": {"tiny": profile}}

@@ -4,9 +4,9 @@ from datetime import date
 
 import numpy as np
 import xarray as xr
+from places import glacier_with_twin
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.catalog import load_catalog
 from gdiv.pixels.sampling import pixel_grid
 from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import SHIFT_KEY, draw_distortion, plan_acquisitions
@@ -26,7 +26,7 @@ def with_twin(glacier, **changes):
 
 def make_firn_stack():
     """Render the middle of Argentière, half under snow; return it and its mean speed in m/yr."""
-    glacier = load_catalog().glaciers["argentiere"]
+    glacier = glacier_with_twin("argentiere")
     glacier = with_twin(glacier, conditions=glacier.twin.conditions.model_copy(update=FIRN))
     whole = study_grid(glacier.bbox, glacier.crs)
     top, left = (whole.height - SIDE) // 2, (whole.width - SIDE) // 2

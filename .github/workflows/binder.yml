@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - run: |
           "$CONDA/bin/conda" env create --file environment.yml
-          "$CONDA/bin/conda" run --no-capture-output --name gdiv gdiv run mer-de-glace --profile smoke
+          "$CONDA/bin/conda" run --no-capture-output --name gdiv gdiv run synthetic --profile smoke
 
   binder:
     name: Binder's image
@@ -54,4 +54,4 @@ jobs:
           for name in 02_from_scenes_to_pairs 07_maps_and_products; do
             docker run --rm --memory 2g gdiv papermill --cwd notebooks "notebooks/$name.ipynb" /tmp/executed.ipynb
           done
-      - run: docker run --rm --memory 2g gdiv gdiv run mer-de-glace --profile smoke
+      - run: docker run --rm --memory 2g gdiv gdiv run synthetic --profile smoke

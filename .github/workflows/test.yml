@@ -128,4 +128,4 @@ jobs:
       - run: python -m pytest -m "not run"
       # Those tests execute no notebook, and `pip install ".[study]"` takes the newest versions.
       - if: ${{ !cancelled() && matrix.versions == 'newest' }}
-        run: gdiv run mer-de-glace --profile smoke
+        run: gdiv run synthetic --profile smoke

@@ -371,9 +371,9 @@ class Glacier(Entry):
         description="expected range of speed, m/yr; sets the colour limits"
     )
     stakes: list[Stake] = Field([], description="stakes surveyed every year")
-    twin: TwinDescription | None = Field(None, description="synthetic twin, if there is one")
+    twin: TwinDescription | None = Field(None, description="what the source twin renders")
     source: str | None = Field(
-        None, description="key in sources; the default source of this glacier, for every profile"
+        None, description="key in sources; by default one of services.scenes; twin renders it"
     )
     references: list[str] = Field([], description="publications about the glacier")
 

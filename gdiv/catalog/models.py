@@ -64,7 +64,9 @@ class Services(Entry):
     )
     inventory: Inventory | None = Field(None, description="inventory of `gdiv glacier`")
     scenes: list[str] | None = Field(
-        None, description="keys in sources; `gdiv glacier` uses the first that shows the place"
+        None,
+        description="keys in sources; a glacier without a source gets the first that holds its "
+        "years and, if it is given by name, shows its place",
     )
     itslive: ItsLive | None = Field(None, description="ITS_LIVE, with which results are compared")
     elevation: str | None = Field(
@@ -178,9 +180,10 @@ class Profile(Entry):
     """Extent of a study: its scenes and pairs, and the length of the training."""
 
     label: str = Field(description="name of the profile")
-    source: str = Field(description="key in sources; the default source of the profile")
-    early_source: str | None = Field(
-        None, description="key in sources; the default for seasons before the first_year of source"
+    brief_by_name: bool = Field(
+        False,
+        description="whether the paper's recipe is only a short comparison, of four pairs and 200 "
+        "steps, on a glacier outside the catalog",
     )
     usable_scenes: Annotated[list[PositiveInt], Field(min_length=1)] = Field(
         description="number of clear scenes that the twin renders in each season year"
@@ -230,17 +233,6 @@ class Catalog(Entry):
     )
     buckets: dict[str, Bucket] = Field({}, description="S3 buckets of scenes and elevation by name")
     gdiv_format: int = Field(FORMAT, description="version of the format of this file; optional")
-
-    @model_validator(mode="after")
-    def _check_sources_of_profiles(self) -> Self:
-        for name, profile in self.profiles.items():
-            for field in ("source", "early_source"):
-                key = getattr(profile, field)
-                if key is not None and key not in self.sources:
-                    raise ValueError(
-                        f"profiles.{name}.{field} is {key!r}; allowed: {', '.join(self.sources)}"
-                    )
-        return self
 
     def __repr_args__(self) -> list[tuple[str, Any]]:
         """Keys of the entries, which take several pages."""

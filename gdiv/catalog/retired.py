@@ -16,7 +16,7 @@ OF_CHAIN = {
     "network": ("small", "pixels", "gdiv"),
 }
 OF_CATALOG = {
-    "profiles": {ANY: {"matchers": ANY, "chain": OF_CHAIN}},
+    "profiles": {ANY: {"source": ANY, "early_source": ANY, "matchers": ANY, "chain": OF_CHAIN}},
     "services": {
         "itslive": {"stac": ANY, "catalog": ANY},
         "inventory": {"attributes": ANY, "regions": ANY},

@@ -20,7 +20,7 @@ def show_glaciers(arguments: argparse.Namespace) -> None:
             f"{key:<15}{glacier.label}, {glacier.country}: {glacier.pairing.rule} pairs, "
             f"{glacier.speed[0]:g}-{glacier.speed[1]:g} m/yr, seasons {years}"
         )
-    print("These keys give synthetic scenes, unless a --source or the profile names real ones.")
+    print("The key synthetic is the demo, which runs offline; real glaciers get real scenes.")
 
 
 def show_sources(arguments: argparse.Namespace) -> None:

@@ -24,13 +24,15 @@ examples:
   the result for a GIS or a model
     gdiv export velocity --for qgis
   the study in notebooks, on a synthetic glacier
-    gdiv run mer-de-glace
+    gdiv run synthetic
 """
 RUN_EXAMPLES = """\
 examples:
-  the demo, and a shorter run of another glacier; both synthetic and offline
+  the demo, and a shorter run of it; both offline
+    gdiv run synthetic
+    gdiv run synthetic --profile smoke
+  the paper's glacier, from a public archive
     gdiv run mer-de-glace
-    gdiv run argentiere --profile smoke
   any glacier by its name, from a public archive
     gdiv run Hintereisferner --years 2019 2023
   real scenes from a public archive, compared with GPS
@@ -42,7 +44,7 @@ examples:
     gdiv run perito-moreno --source items.json
     gdiv run findel --catalog my.yaml --profile full
   one notebook, with the results of the others
-    gdiv run mer-de-glace --only 06
+    gdiv run synthetic --only 06
 
 An interrupted run resumes: a notebook is skipped if its results are undamaged,
 and its inputs, parameters and method have not changed since it succeeded.
@@ -144,7 +146,7 @@ def make_parser() -> argparse.ArgumentParser:
     for command in (search, region):
         command.add_argument("--profile", default="full", help="extent of the study; default full")
         _add_text(
-            command, "--source", "NAME|FILE|URL", "as for gdiv run; default: the profile's source"
+            command, "--source", "NAME|FILE|URL", "as for gdiv run; default: the glacier's source"
         )
     for command in (run, check, clean):
         add_study_options(command)

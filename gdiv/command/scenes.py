@@ -33,7 +33,7 @@ def render_sample(arguments: argparse.Namespace) -> None:
         return
     from gdiv.twin.sample_pair import write_sample, write_stack_sample  # they load Numba
 
-    print("rendering the synthetic Mer de Glace (not satellite data)", flush=True)
+    print("rendering the synthetic valley glacier (not satellite data)", flush=True)
     if arguments.stack:
         written = write_stack_sample(Path(arguments.folder))
         scenes, outline, speed = (shlex.quote(file.as_posix()) for file in written)

@@ -162,7 +162,7 @@ def _list_sources(named: str, years: Sequence[int] | None) -> list[Source]:
     """The named source, or those of the catalog that hold the years."""
     catalog = load_catalog()
     keys = [named] if named else catalog.services.scenes or []
-    sources = [resolve_source(key, catalog.profiles["full"]) for key in keys]
+    sources = [resolve_source(key) for key in keys]
     if not sources or any(source.kind == "twin" for source in sources):
         raise StudyError(
             "name an archive of scenes with --source; for synthetic ones: gdiv sample --stack"

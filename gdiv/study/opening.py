@@ -32,7 +32,7 @@ def open_study(
     profile : str, optional
         Key of a profile: ``"smoke"``, ``"demo"``, ``"full"`` or ``"paper"``.
     source : str, optional
-        Key of a source, an ItemCollection file or the URL of a STAC API; the source of the profile
+        Key of a source, an ItemCollection file or the URL of a STAC API; that of the glacier
         if empty. With KEY@FILE or KEY@URL, assets are named as in the source KEY of the catalog.
     workspace : path, optional
         Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
@@ -54,9 +54,9 @@ def open_study(
     Examples
     --------
     >>> import tempfile
-    >>> study = open_study("mer-de-glace", "smoke", workspace=tempfile.mkdtemp())
+    >>> study = open_study("synthetic", "smoke", workspace=tempfile.mkdtemp())
     >>> study.subject
-    'synthetic Mer de Glace'
+    'synthetic valley glacier'
     """
     folder = Path(workspace) if workspace else default_workspace(glacier, profile, source)
     if glacier in load_catalog().glaciers:
@@ -73,7 +73,7 @@ def open_study(
 
 def for_named_glacier(profile: Profile) -> Profile:
     """Shorten the paper's recipe, if the profile is one for a CPU."""
-    if profile.source != "twin":
+    if not profile.brief_by_name:
         return profile
     changes = {key: min(getattr(profile, key) or most, most) for key, most in BRIEF.items()}
     changes["joint_steps"] = profile.steps_of_joint
@@ -139,22 +139,33 @@ def resolve_study(glacier: str, profile: str, source: str) -> tuple[Glacier, Pro
     entry = load_catalog().pick("glaciers", glacier)
     chosen = load_catalog().pick("profiles", profile)
     entry = with_pairing(entry, glacier, chosen)
-    source = source or entry.source or ""
-    resolved = resolve_source(source, chosen)
-    if not source and chosen.early_source and entry.years.seasons[0] < (resolved.first_year or 0):
-        resolved = resolve_source(chosen.early_source, chosen)
-    return entry, chosen, resolved
+    return entry, chosen, resolve_source(source or default_source(entry))
 
 
-def resolve_source(name: str, profile: Profile) -> Source:
+def default_source(glacier: Glacier) -> str:
+    """Name the source of a glacier of the catalog: its own, or the first archive with its years."""
+    if glacier.source:
+        return glacier.source
+    catalog, first = load_catalog(), glacier.years.seasons[0]
+    for key in catalog.services.scenes or []:
+        source = resolve_source(key)
+        if source.kind != "twin" and (source.first_year or first) <= first:
+            return key
+    raise CatalogError(
+        f"no archive in services.scenes of the catalog holds {first}, the first season of "
+        f"{glacier.label}; name one with --source"
+    )
+
+
+def resolve_source(name: str) -> Source:
     """Resolve the argument `source` of `open_study`.
 
     Files and services are expected to name their assets like Earth Search, unless KEY is given. If
     a file has no near infrared, another band is matched.
     """
     sources = load_catalog().sources
-    if not name or name in sources:
-        return sources[name or profile.source]
+    if name in sources:
+        return sources[name]
     if "://" in name and redacted(name) != name:
         raise CatalogError(
             f"the source {redacted(name)} contains a user, a password or a query, which would be "

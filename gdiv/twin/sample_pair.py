@@ -23,7 +23,7 @@ from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.truth import read_truth, true_velocity
 
 #: Glacier and cloud-free scenes; the examples of the documentation use these dates.
-GLACIER = "mer-de-glace"
+GLACIER = "synthetic"
 ACQUISITIONS = [Acquisition(date(2020, 8, 3)), Acquisition(date(2021, 8, 8))]
 #: Scenes of the stack: three summers, and just more than the eight scenes that it needs.
 SUMMERS = [

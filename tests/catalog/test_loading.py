@@ -15,8 +15,9 @@ from gdiv.command import main
 from gdiv.study.opening import resolve_study
 
 CONTENT = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))
-# Beginnings of keys: a glacier, a source and a profile.
+# Beginnings of keys: a glacier, a twin, a source and a profile.
 G = "glaciers.mer-de-glace"
+T = "glaciers.synthetic"
 S = "sources.earth-search"
 P = "profiles.demo"
 ABSENT = object()
@@ -72,12 +73,12 @@ MALFORMED = [
     (f"{G}.stakes.0.speed", {2020: -3}, ["stakes.0.speed", "-3", "0"]),
     (f"{G}.stakes.0.speed", {"last year": 3}, ["stakes.0.speed", "last year", "integer"]),
     (f"{G}.stakes.0.color", "red", ["stakes.0", "color", "name, lon, lat"]),
-    (f"{G}.twin.branches", [], ["twin.branches", "at least 1"]),
-    (f"{G}.twin.branches.0.points", [[6.9, 45.9, 100, 10]], ["points", "at least 3"]),
-    (f"{G}.twin.branches.0.debris", 2, ["debris", "2", "1"]),
-    (f"{G}.twin.relief", 0, ["relief", "0", "greater than 0"]),
-    (f"{G}.twin.snow_line", None, ["snow_line", "None", "number"]),
-    (f"{G}.twin.years", [], ["twin.years", "at least 1"]),
+    (f"{T}.twin.branches", [], ["twin.branches", "at least 1"]),
+    (f"{T}.twin.branches.0.points", [[6.9, 45.9, 100, 10]], ["points", "at least 3"]),
+    (f"{T}.twin.branches.0.debris", 2, ["debris", "2", "1"]),
+    (f"{T}.twin.relief", 0, ["relief", "0", "greater than 0"]),
+    (f"{T}.twin.snow_line", None, ["snow_line", "None", "number"]),
+    (f"{T}.twin.years", [], ["twin.years", "at least 1"]),
     (f"{G}.labl", "x", ["mer-de-glace", "labl", "label"]),
     (f"{S}.kind", "ftp", ["earth-search.kind", "'ftp'", "'twin', 'stac' or 'file'"]),
     (f"{S}.url", ABSENT, ["earth-search", "url", "landing page"]),
@@ -88,7 +89,6 @@ MALFORMED = [
     (f"{S}.signing", "token", ["signing", "'token'", "'none' or 'planetary-computer'"]),
     (f"{S}.colour", {"infrared": "B08"}, ["colour", "infrared", "'red', 'green' or 'blue'"]),
     (f"{S}.licence", ABSENT, ["licence", "missing", "required"]),
-    (f"{P}.source", "nowhere", ["demo.source", "'nowhere'", "earth-search"]),
     (f"{P}.tile", 250, ["tile", "250", "multiple of 8"]),
     (f"{P}.tile", 32, ["tile", "32", "64"]),
     (f"{P}.train_steps", 0, ["train_steps", "0", "greater than 0"]),
@@ -240,9 +240,9 @@ def test_an_edited_catalog_is_read_again(tmp_path, monkeypatch):
     assert load_catalog().glaciers["findel"].label == "Findelen"
 
 
-def test_glaciers_without_a_twin_have_an_outline_and_yahtse_gets_landsat():
+def test_glaciers_of_the_inventory_have_an_outline_and_yahtse_gets_landsat():
     glaciers = load_catalog().glaciers
-    assert all(glacier.outline for glacier in glaciers.values() if glacier.twin is None)
+    assert all(glacier.outline for glacier in glaciers.values() if glacier.rgi)
     assert resolve_study("yahtse", "full", "")[2].collection == "landsat-c2-l2"
 
 

@@ -20,17 +20,21 @@ profiles:
     chain:
       {composites: true, labels: robust, reliable_only: true, mosaic: median, network: pixels,
        filter: none}
-  large: {label: large, source: twin, usable_scenes: [4], train_steps: 9, chain: {network: paper}}
+  large:
+    {label: large, early_source: twin, usable_scenes: [4], train_steps: 9,
+     chain: {network: paper}}
 services:
   itslive: {stac: "http://127.0.0.1/stac", catalog: "http://127.0.0.1/cubes", mosaic_period: "2014"}
 """
 RETIRED = [
+    "profiles.own.source",
     "profiles.own.matchers",
     "profiles.own.chain.composites",
     "profiles.own.chain.labels",
     "profiles.own.chain.reliable_only",
     "profiles.own.chain.mosaic",
     "profiles.own.chain.network: pixels",
+    "profiles.large.early_source",
     "services.itslive.stac",
     "services.itslive.catalog",
 ]

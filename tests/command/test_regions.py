@@ -102,7 +102,7 @@ def test_a_name_is_not_a_formula_and_a_key_is_not_a_path(outlines, tmp_path, cap
 @pytest.mark.run
 def test_a_region_of_twins_runs_offline(glacier, tmp_path):
     catalog, folder = tmp_path / "twins.yaml", tmp_path / "trial"
-    entry = glacier.model_dump(mode="json", exclude_none=True)
+    entry = glacier.model_dump(mode="json", exclude_none=True) | {"source": "twin"}
     catalog.write_text(yaml.safe_dump({"glaciers": {"small": entry}}), encoding="utf-8")
     assert main(["region", str(catalog), "--profile", "smoke", "-o", str(folder), "--run"]) == 0
     (row,) = pd.read_csv(folder / "summary.csv").itertuples()

@@ -13,7 +13,7 @@ from gdiv.command import main, studies
     ("arguments", "message"),
     [
         ([], "name a glacier of the catalog"),
-        (["mer-de-glace", "--scenes", "x"], "replaces GLACIER"),
+        (["synthetic", "--scenes", "x"], "replaces GLACIER"),
         (["--scenes", "x"], "--outline FILE"),
         (["--scenes", "x", "--outline", "nowhere.gpkg"], "nowhere.gpkg does not exist"),
     ],
@@ -71,6 +71,6 @@ def test_a_run_ends_with_the_file_that_has_its_results(files, first, tmp_path, m
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).touch()
     monkeypatch.setattr(studies, "run_study", lambda *_, **__: tmp_path)
-    assert main(["run", "mer-de-glace"]) == 0
+    assert main(["run", "synthetic"]) == 0
     printed = capsys.readouterr().out
     assert f"start with: {tmp_path / first}\n" in printed and len(printed.splitlines()) < 25

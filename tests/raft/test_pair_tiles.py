@@ -2,6 +2,7 @@
 
 import numpy as np
 import pytest
+from places import glacier_with_twin
 
 from gdiv.catalog import load_catalog
 from gdiv.raft import pair_tiles as tiles
@@ -16,7 +17,7 @@ def list_scene_pairs(count):
 @pytest.mark.slow
 def test_the_random_split_has_the_counts_of_the_paper():
     """170 pairs of 10 and 17 scenes give 14,871 / 1,653 / 1,836 samples (section 2.2)."""
-    entry = load_catalog().glaciers["mer-de-glace"]
+    entry = glacier_with_twin("mer-de-glace")
     # Use only the wide streams; the narrow branches of the twin would add windows.
     wide = entry.twin.model_copy(update={"branches": entry.twin.branches[:2]})
     entry = entry.model_copy(update={"twin": wide})
@@ -51,7 +52,7 @@ def test_sets_of_the_date_split_share_no_scene():
 
 
 @pytest.mark.slow
-def test_all_glaciers_of_the_catalog_can_be_split_by_space():
+def test_the_twins_of_the_catalog_can_be_split_by_space():
     catalog = load_catalog()
     for key, entry in catalog.glaciers.items():
         if entry.twin is None:

@@ -216,7 +216,7 @@ def judge_folder(tmp_path):
             file.write(image, 1)
     catalog = load_catalog()
     path = write_items(tmp_path, describe_scenes(Folder(tmp_path)))
-    source = resolve_source(str(path), catalog.profiles["smoke"])
+    source = resolve_source(str(path))
     years = {"train": [2018, 2019], "validation": [2020, 2021], "annual": [2018, 2019, 2020, 2021]}
 
     def judge_with(**changes):

@@ -95,7 +95,7 @@ def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, ca
     (tmp_path / "index.html").touch()
     monkeypatch.setattr(studies, "run_study", lambda *_, **__: tmp_path)
     change_claims(tmp_path, claims_of("stack", field_with_speed(30)))
-    assert main(["run", "argentiere"]) == 0
+    assert main(["run", "synthetic"]) == 0
     *earlier, page, advice = capsys.readouterr().out.splitlines()
     assert state_answer(read_claims(tmp_path)) in " ".join(earlier)
     assert page == f"start with: {tmp_path / 'index.html'}"
@@ -104,14 +104,14 @@ def test_the_terminal_names_the_page_and_the_notebooks(tmp_path, monkeypatch, ca
     (tmp_path / "index.html").unlink()  # as a run does once the page is out of date
     (tmp_path / "notebooks").mkdir()
     (tmp_path / "notebooks" / "05_a.ipynb").touch()
-    assert main(["run", "argentiere", "--only", "05"]) == 0
+    assert main(["run", "synthetic", "--only", "05"]) == 0
     printed = capsys.readouterr().out
     assert "index.html" not in printed
     assert "Quote" not in printed
 
 
 def test_the_mean_of_the_papers_recipe_has_every_year(smoke):
-    study = open_study("mer-de-glace", "smoke", workspace=smoke)
+    study = open_study("synthetic", "smoke", workspace=smoke)
     years = story.open_means(study, by_year=True)
     first, second = (years[f"paper-horn-schunck, {year}"].vy.load() for year in (2021, 2022))
     assert abs(first - second).mean() > 1

@@ -23,6 +23,6 @@ def test_an_unknown_glacier_is_refused_with_the_choices():
 
 
 def test_a_study_without_a_trained_network_has_none_and_names_the_remedy(tmp_path, capsys):
-    study = open_study("mer-de-glace", "smoke", workspace=tmp_path)
+    study = open_study("synthetic", "smoke", workspace=tmp_path)
     assert story.open_networks(study) == {}
     assert "no 'joint-weights' yet; run the study first" in capsys.readouterr().out

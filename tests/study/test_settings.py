@@ -18,7 +18,7 @@ from gdiv.study.stored.results import find_result
 
 @pytest.fixture
 def study(tmp_path):
-    return open_study("mer-de-glace", "demo", workspace=tmp_path)
+    return open_study("synthetic", "demo", workspace=tmp_path)
 
 
 def table(name):
@@ -51,7 +51,7 @@ def test_a_wrong_setting_names_the_right_ones(study, change, remedy):
 def test_the_pairing_reaches_the_glacier(study, tmp_path):
     study.with_settings(pairing="paper").save("scenes", table("scenes"))
     assert study.with_settings("scenes").glacier.pairing.rule == "paper"
-    paper = open_study("mer-de-glace", "paper", "twin", tmp_path / "paper")
+    paper = open_study("synthetic", "paper", "twin", tmp_path / "paper")
     assert paper.with_settings(pairing="glacier").glacier.pairing == study.glacier.pairing
     with pytest.raises(PairingError):
         open_study("perito-moreno", "full", workspace=tmp_path).with_settings(pairing="paper")
@@ -73,7 +73,7 @@ def test_labels_of_a_copied_chain_record_that_chain(study):
 
 def test_new_labels_under_old_weights_name_the_notebook_to_repeat(study):
     study.save("paper-labels", labels())
-    another = open_study("mer-de-glace", "demo", workspace=study.folder)  # it has read no labels
+    another = open_study("synthetic", "demo", workspace=study.folder)  # it has read no labels
     another.save("weights", new_network("narrow", 0))
     assert (
         study.with_settings("weights").profile == study.profile
@@ -97,14 +97,14 @@ def test_a_damaged_record_is_not_taken_for_the_profile(study):
 )
 def test_the_command_checks_settings_before_any_work(tmp_path, capsys, monkeypatch, given, remedy):
     monkeypatch.setenv("GDIV_DEVICE", "cpu")
-    assert main(["run", "mer-de-glace", "--workspace", str(tmp_path), "-p", given]) != 0
+    assert main(["run", "synthetic", "--workspace", str(tmp_path), "-p", given]) != 0
     assert remedy in capsys.readouterr().err
     assert not list(tmp_path.glob("notebooks/*.ipynb"))
 
 
 @pytest.mark.parametrize("name", ["matchers", "labels", "composites", "pretrained"])
 def test_a_removed_parameter_is_unknown(name, tmp_path, capsys):
-    assert main(["run", "mer-de-glace", "-o", str(tmp_path / "run"), "-p", f"{name}=true"]) == 1
+    assert main(["run", "synthetic", "-o", str(tmp_path / "run"), "-p", f"{name}=true"]) == 1
     assert f"no notebook parameter {name!r}; choose from" in capsys.readouterr().err
     assert not (tmp_path / "run").exists()
 
@@ -112,5 +112,5 @@ def test_a_removed_parameter_is_unknown(name, tmp_path, capsys):
 def test_a_run_records_the_settings_of_each_stage(smoke):
     recorded = json.loads((smoke / "data" / "displacement-paper-raft-settings.json").read_text())
     assert recorded.items() >= {"pairing": "glacier", "filter": "sobel", "steps": 8}.items()
-    stored = open_study("mer-de-glace", "smoke", workspace=smoke).open("paper-labels")
+    stored = open_study("synthetic", "smoke", workspace=smoke).open("paper-labels")
     assert json.loads(stored.attrs[STATED_CHAIN])["filter"] == "sobel"

@@ -19,7 +19,7 @@ from gdiv.study.runner.freshness import signatures
 
 @pytest.fixture
 def twin_study(tmp_path):
-    return open_study("mer-de-glace", "smoke", workspace=str(tmp_path / "twin"))
+    return open_study("synthetic", "smoke", workspace=str(tmp_path / "twin"))
 
 
 @pytest.fixture
@@ -29,9 +29,9 @@ def service_study(tmp_path):
 
 def test_studies_of_a_twin_are_marked_as_synthetic(twin_study, service_study):
     assert twin_study.synthetic
-    assert twin_study.subject == "synthetic Mer de Glace"
+    assert twin_study.subject == "synthetic valley glacier"
     assert twin_study.marks["synthetic"] == "true"
-    assert twin_study.provenance()["glacier"] == "synthetic Mer de Glace"
+    assert twin_study.provenance()["glacier"] == "synthetic valley glacier"
     assert not service_study.synthetic
     assert service_study.subject == "Mer de Glace"
     assert service_study.marks == {}

@@ -19,7 +19,7 @@ def test_synthetic_products_are_marked_in_their_metadata(smoke):
     item = json.loads((smoke / "products" / "item.json").read_text(encoding="utf-8"))
     properties = item["properties"]
     assert (
-        "synthetic Mer de Glace" in properties["title"]
+        "synthetic valley glacier" in properties["title"]
         and "not satellite" in properties["description"]
     )
     assert properties["gdiv:synthetic"] is True
@@ -36,6 +36,6 @@ def test_synthetic_products_are_marked_in_their_metadata(smoke):
         assert scene["properties"]["gdiv:synthetic"] is True and scene["id"].startswith(
             "synthetic-"
         )
-    assert "<title>gdiv: synthetic Mer de Glace</title>" in (
+    assert "<title>gdiv: synthetic valley glacier</title>" in (
         smoke / "products" / "map.html"
     ).read_text(encoding="utf-8")

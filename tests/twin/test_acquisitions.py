@@ -12,7 +12,7 @@ from gdiv.twin.scenes import render_twin
 
 
 def test_the_plan_has_the_requested_number_of_usable_scenes():
-    entry = load_catalog().glaciers["mer-de-glace"]
+    entry = load_catalog().glaciers["synthetic"]
     for usable in ([4, 6, 8], [7, 10, 17]):
         plan = plan_acquisitions(entry, usable, 0)
         counts = [

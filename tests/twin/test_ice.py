@@ -15,8 +15,8 @@ POINTS = [(6.94, 45.890 + 0.002 * step, 200, 30 + 10 * step) for step in range(5
 
 
 @pytest.mark.slow
-def test_stakes_move_at_their_published_speed():
-    entry = load_catalog().glaciers["mer-de-glace"]
+def test_stakes_move_at_the_speed_of_the_centreline():
+    entry = load_catalog().glaciers["synthetic"]
     grid = study_grid(entry.bbox, entry.epsg)
     ice = Ice(entry, grid)
     to_grid = Transformer.from_crs(4326, entry.epsg, always_xy=True)

@@ -38,7 +38,7 @@ def test_user_files_are_not_replaced(tmp_path, capsys):
 @pytest.mark.slow
 def test_the_stack_of_the_sample_has_its_true_speed(tmp_path, monkeypatch, capsys, glacier):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setitem(gdiv.load_catalog().glaciers, "mer-de-glace", glacier)  # a small part
+    monkeypatch.setitem(gdiv.load_catalog().glaciers, "synthetic", glacier)  # a small part
     assert main(["sample", "--stack"]) == 0
     assert "next: gdiv stack my-scenes --outline glacier.gpkg" in capsys.readouterr().out
     velocity = gdiv.velocity_from_stack(gdiv.open_stack("my-scenes", outline="glacier.gpkg"))

@@ -23,7 +23,7 @@ from gdiv.study.study import Study
 
 #: Reasons why a glacier cannot run: with any scenes, and with rendered scenes.
 ONE_DATE = "a stack needs readable scenes of two dates; widen the years or the season"
-NO_TWIN = "it has no twin description; for real scenes, use --profile full, or name a --source"
+NO_TWIN = "it has no twin description; for real scenes, name another --source"
 LACKING_YEARS = "its twin does not render all season years that it compares"
 #: Part of its box that the ice of a twin is assumed to cover; its outline is not yet rendered.
 TWIN_ICE = 0.3
@@ -65,7 +65,7 @@ def estimate_stacks(
     """Estimate stacks by key, from one search per group; `folder` is that of the region."""
     estimates: dict[str, Estimate] = {}
     unreachable = ""  # ask a service that does not respond only once
-    for keys in group_glaciers(glaciers, profile, source):
+    for keys in group_glaciers(glaciers, source):
         try:
             if unreachable:
                 raise UnreachableError(unreachable)

@@ -22,7 +22,7 @@ from gdiv.scenes.choose import most_scenes_of
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
 from gdiv.scenes.placing import cover
-from gdiv.study.opening import resolve_source
+from gdiv.study.opening import default_source, resolve_source
 from gdiv.study.study import Study
 
 #: Longest side of a group, m. It spans a massif and three blocks of an archive's files; over a
@@ -34,19 +34,17 @@ TOUCHING = 40.0
 SHARED = {"epsg", "wkt", "tile", "season", "years", "source", "dem"}
 
 
-def group_glaciers(keys: Sequence[str], profile: str, source: str) -> list[list[str]]:
+def group_glaciers(keys: Sequence[str], source: str) -> list[list[str]]:
     """Group glaciers of the catalog whose boxes overlap, and that need the same scenes."""
     catalog = load_catalog()
     entries = {key: catalog.pick("glaciers", key) for key in keys}
-    sources = {
-        name: resolve_source(source or name or "", catalog.pick("profiles", profile))
-        for name in {entry.source for entry in entries.values()}
-    }
+    names = {key: source or default_source(entry) for key, entry in entries.items()}
+    sources = {name: resolve_source(name) for name in set(names.values())}
     alike: dict[str, dict[str, shapely.Geometry]] = {}
     for key, entry in entries.items():
         west, _, east, _ = entry.bbox
         # A twin has scenes of its own, and longitudes are not ordered across 180 degrees.
-        is_alone = sources[entry.source].kind == "twin" or west > east
+        is_alone = sources[names[key]].kind == "twin" or west > east
         kind = key if is_alone else f"{west < 0} {entry.model_dump_json(include=SHARED)}"
         alike.setdefault(kind, {})[key] = study_grid(entry.bbox, entry.crs).extent.geom
     return [group for boxes in alike.values() for group in _gather(boxes)]

@@ -18,7 +18,7 @@ from gdiv.scenes.grid import box_polygon, choose_projection, study_grid
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.outlines import RGI_COLUMNS, middle_of_years, read_inventory
 from gdiv.scenes.spelling import match_names, suggest_names
-from gdiv.study.opening import resolve_source
+from gdiv.study.opening import default_source, resolve_source
 from gdiv.study.own_glacier import key_of
 from gdiv.study.region.costs import Estimate, estimate_rendered, estimate_stacks
 from gdiv.study.stored.output_folder import CHECKSUMS
@@ -176,13 +176,14 @@ def plan_region(
     ``box`` is in km²; ``reason`` is set if the glacier cannot run. `folder` is that of the region.
     """
     chosen: Profile = load_catalog().pick("profiles", profile)
-    is_rendered = resolve_source(source, chosen).kind == "twin"
     if ATLAS in glaciers:
         raise StudyError(f"the key {ATLAS} is the folder of the mosaic; rename it in the catalog")
-    if is_rendered:
-        costs = {key: estimate_rendered(key, chosen) for key in glaciers}
-    else:
-        costs = estimate_stacks(glaciers, profile, source, folder)
+    names = {
+        key: source or default_source(load_catalog().pick("glaciers", key)) for key in glaciers
+    }
+    twins = {name for name in set(names.values()) if resolve_source(name).kind == "twin"}
+    costs = {key: estimate_rendered(key, chosen) for key in glaciers if names[key] in twins}
+    costs |= estimate_stacks([key for key in glaciers if key not in costs], profile, source, folder)
     return pd.DataFrame([_as_row(key, costs[key]) for key in glaciers])
 
 

@@ -61,7 +61,7 @@ def run_region(
     Glaciers run in groups of neighbours, and are joined in an atlas.
     """
     rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
-    every = group_glaciers(glaciers, profile, source)
+    every = group_glaciers(glaciers, source)
     # A refused glacier stays in its group, so that the results of the others remain valid.
     groups = {key: keys for keys in every for key in [k for k in keys if k not in rows][:1]}
     log = folder / "GLACIER" / "log.txt"

@@ -389,9 +389,9 @@ def is_described(glacier: str, synthetic: bool) -> bool:
     Returns
     -------
     bool
-        True for the synthetic Mer de Glace.
+        True for the demo.
     """
-    return synthetic and glacier == "mer-de-glace"
+    return synthetic and glacier == "synthetic"
 
 
 def announce(output: Path, study: Study, claims: Claims) -> None:

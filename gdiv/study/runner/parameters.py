@@ -88,7 +88,7 @@ def convert_parameter(name: str, value: Any, default: Any) -> Any:
         if name == "glacier" and (value is None or not text.strip()):
             raise StudyError(
                 "the parameter glacier is empty; give a name, an outline, or a key such as "
-                "mer-de-glace"
+                "synthetic"
             )
         return text
     try:

@@ -67,8 +67,8 @@ def plan_run(glacier: str, profile: str, source: str = "") -> Plan:
     entry, chosen, archive = resolve_study(glacier, profile, source)
     if archive.kind == "twin":
         raise CatalogError(
-            f"profile {profile} renders a twin, so there is nothing to search; choose a source: "
-            f"--source earth-search"
+            f"the scenes of {glacier} are rendered, so there is nothing to search; name a real "
+            "glacier, or choose a source with --source"
         )
     items = find_items(archive, entry, entry.years.seasons)
     grid = grid_of_items(items, archive.image, entry)

@@ -1,7 +1,6 @@
 """Decide whether the scenes of a glacier outside the catalog have to be downloaded."""
 
 import re
-import shlex
 from dataclasses import replace
 from datetime import datetime
 from difflib import get_close_matches
@@ -187,14 +186,7 @@ def _unknown_glacier(glacier: str, error: InventoryError) -> CatalogError:
 
 
 def describe_twin(study: Study) -> str:
-    """Say that a key gives synthetic scenes, and how to get real ones; empty for real scenes."""
+    """Say that the scenes are rendered, and how to get real ones; empty for real scenes."""
     if study.source.kind != "twin":
         return ""
-    archive = load_catalog().profiles["full"].source
-    words = ["gdiv", "run", study.key, "--source", archive]
-    if study.glacier.rgi and study.glacier.label != study.key:
-        words = ["gdiv", "run", study.glacier.label]
-    return (
-        f"note: the key {study.key} gives synthetic scenes with known motion; for real ones: "
-        f"{shlex.join(words)}"
-    )
+    return "note: these are synthetic scenes with known motion; for real ones: gdiv run NAME"

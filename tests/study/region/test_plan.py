@@ -7,9 +7,12 @@ from gdiv.catalog import CATALOG_FILE, load_catalog
 from gdiv.study.region import groups
 from gdiv.study.region.plan import plan_region, summarise_plan
 
+DEMO = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))["glaciers"]["synthetic"]
 
-def test_a_plan_counts_scenes_pairs_hours_and_cost():
-    keys = ["mer-de-glace", "argentiere"]
+
+def test_a_plan_counts_scenes_pairs_hours_and_cost(use_catalog):
+    use_catalog(yaml.safe_dump({"glaciers": {"other": DEMO}}))
+    keys = ["synthetic", "other"]
     plan = plan_region(keys, "smoke", "").set_index("glacier")
     profile = load_catalog().profiles["smoke"]
     assert (plan.scenes == sum(profile.usable_scenes)).all() and (plan.reason == "").all()
@@ -22,18 +25,20 @@ def test_a_plan_counts_scenes_pairs_hours_and_cost():
     assert f"{1000 * plan.core_hours.sum() / plan.box.sum():.2f} per 1000 km²" in text
 
 
-def test_pairs_within_a_season_are_counted_once():
-    planned = plan_region(["perito-moreno"], "smoke", "").iloc[0]
+def test_pairs_within_a_season_are_counted_once(use_catalog):
+    fast = {"pairing": {"rule": "interval", "days": [10, 20]}}
+    fast["years"] = {"train": [2020], "validation": [2020]}
+    use_catalog(yaml.safe_dump({"glaciers": {"fast": DEMO | fast}}))
+    planned = plan_region(["fast"], "smoke", "").iloc[0]
     assert (planned.scenes, planned.pairs) == (2, 1)
 
 
 def test_a_twin_without_the_years_that_are_compared_cannot_run(tmp_path, monkeypatch):
-    entry = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))["glaciers"]["mer-de-glace"]
-    entry["years"] = {"train": [2017, 2018], "validation": [2017, 2018]}
+    entry = DEMO | {"years": {"train": [2017, 2018], "validation": [2017, 2018]}}
     own = tmp_path / "own.yaml"
     own.write_text(yaml.safe_dump({"glaciers": {"mine": entry}}), encoding="utf-8")
     monkeypatch.setenv("GDIV_CATALOG", str(own))
-    planned = plan_region(["mine", "mer-de-glace"], "smoke", "")
+    planned = plan_region(["mine", "synthetic"], "smoke", "")
     assert planned.pairs[0] == 0 and "does not render" in planned.reason[0]
     assert planned.reason[1] == ""
 
@@ -61,7 +66,7 @@ def test_an_unreachable_archive_is_queried_once(monkeypatch):
         raise UnreachableError("the archive cannot be reached")
 
     monkeypatch.setattr(groups, "find_items", search)
-    planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "full", "earth-search")
+    planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "smoke", "")
     assert asked == ["Mer de Glace"]
     assert (planned.reason == "the archive cannot be reached").all()
 

@@ -147,7 +147,7 @@ def test_a_writable_home_is_kept(tmp_path, monkeypatch):
 RUN = """
 import sys
 from gdiv.command import main
-command = ["run", "mer-de-glace", "--profile", "smoke", "--only", "01"]
+command = ["run", "synthetic", "--profile", "smoke", "--only", "01"]
 sys.exit(main([*command, "--workspace", sys.argv[1]]))
 """
 

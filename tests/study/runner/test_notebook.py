@@ -28,7 +28,7 @@ class Training:
 
     def __init__(self, folder):
         self.folder = folder / "run"
-        self.study = open_study("mer-de-glace", "smoke", workspace=self.folder)
+        self.study = open_study("synthetic", "smoke", workspace=self.folder)
         self.path = folder / notebooks("04")[0].name
         shutil.copy(notebooks("04")[0], self.path)
         (self.folder / "notebooks").mkdir()
@@ -70,7 +70,7 @@ class Training:
     def kept(self):
         """The one folder of replaced results, as a study."""
         (place,) = (self.folder / "replaced").iterdir()
-        return open_study("mer-de-glace", "smoke", workspace=place)
+        return open_study("synthetic", "smoke", workspace=place)
 
 
 @pytest.fixture
@@ -227,7 +227,7 @@ def test_stale_results_are_kept_after_an_interrupted_repair(training):
 
 
 def test_an_input_that_changes_while_a_notebook_runs_makes_it_stale(training, monkeypatch):
-    training.study = open_study("mer-de-glace", "smoke", "earth-search", training.folder)
+    training.study = open_study("synthetic", "smoke", "earth-search", training.folder)
 
     def execute(*arguments):
         seconds, _, outputs = training.execute(*arguments)

@@ -38,8 +38,8 @@ def test_scenes_pairs_and_costs_are_reported_without_reading_or_writing(
 
 def test_a_twin_has_nothing_to_search(capsys):
     with pytest.raises(CatalogError, match="nothing to search"):
-        plan_run("mer-de-glace", "demo")
-    assert main(["search", "mer-de-glace", "--profile", "smoke"]) == 1
+        plan_run("synthetic", "demo")
+    assert main(["search", "synthetic", "--profile", "smoke"]) == 1
     assert "choose a source" in capsys.readouterr().err
 
 

@@ -62,7 +62,7 @@ def command(tmp_path, monkeypatch):
     (tmp_path / "my.yaml").write_text(json.dumps({"profiles": {"mine": profile}}))
     monkeypatch.setenv("GDIV_CATALOG", str(tmp_path / "my.yaml"))
     monkeypatch.setenv("GDIV_DEVICE", "cpu")
-    return ["run", "mer-de-glace", "--profile", "mine", "--workspace", str(tmp_path / "run")]
+    return ["run", "synthetic", "--profile", "mine", "--workspace", str(tmp_path / "run")]
 
 
 @pytest.fixture
@@ -117,4 +117,4 @@ def test_the_progress_counts_notebooks_that_are_up_to_date_and_ends_with_the_las
 def test_a_long_training_of_the_joint_network_needs_consent_too(tmp_path, monkeypatch):
     monkeypatch.setenv("GDIV_DEVICE", "cpu")
     with pytest.raises(StudyError, match=r"1,000,000 steps of the joint RAFT.*--train-on-cpu"):
-        run_study("argentiere", "smoke", workspace=tmp_path, parameters={"joint_steps": 10**6})
+        run_study("synthetic", "smoke", workspace=tmp_path, parameters={"joint_steps": 10**6})

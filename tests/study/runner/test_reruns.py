@@ -48,7 +48,7 @@ def test_every_setting_of_the_catalog_is_used_or_known_to_be_unused(tiny):
             "stakes",
             "source",
         },
-        "Profile": {"label", "source", "early_source", "usable_scenes", "chain"},
+        "Profile": {"label", "brief_by_name", "usable_scenes", "chain"},
         "Chain": set(),
     }
     texts = [each.inputs for each in uses.OF_RESULT.values()]
@@ -154,12 +154,12 @@ def test_an_executed_notebook_has_one_cell_of_parameters(tmp_path):
 
 
 def test_another_glacier_in_an_executed_notebook_gets_its_own_run(tmp_path, monkeypatch, capsys):
-    (folder := tmp_path / "mer-de-glace-demo" / "notebooks").mkdir(parents=True)
-    metadata = {"papermill": {"parameters": {"glacier": "mer-de-glace"}}}
+    (folder := tmp_path / "tasman-demo" / "notebooks").mkdir(parents=True)
+    metadata = {"papermill": {"parameters": {"glacier": "tasman"}}}
     (folder / "01_a.ipynb").write_text(json.dumps({"cells": [], "metadata": metadata}))
     monkeypatch.chdir(folder)
-    study = story.begin_notebook("01", {"glacier": "tasman", "workspace": ".."})
-    assert study.folder == tmp_path / "tasman-demo"
+    study = story.begin_notebook("01", {"glacier": "synthetic", "workspace": ".."})
+    assert study.folder == tmp_path / "synthetic-demo"
     assert "synthetic scenes with known motion; for real ones: gdiv run" in capsys.readouterr().out
 
 

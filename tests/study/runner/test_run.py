@@ -41,12 +41,10 @@ def test_scenes_and_pairs_of_a_service_equal_those_of_a_file(flavour, smoke, tmp
         monkeypatch.setenv("PC_SDK_SAS_URL", f"{server.url}/token")
         source = ["--source", f"{flavour}@{server.url}", "--workspace", str(study)]
         for number in ("01", "02"):
-            assert (
-                main(["run", "mer-de-glace", "--profile", "smoke", "--only", number, *source]) == 0
-            )
+            assert main(["run", "synthetic", "--profile", "smoke", "--only", number, *source]) == 0
         assert server.refused == 0
     ours, theirs = (
-        open_study("mer-de-glace", "smoke", workspace=str(folder)) for folder in (smoke, study)
+        open_study("synthetic", "smoke", workspace=str(folder)) for folder in (smoke, study)
     )
     reasons, expected = (
         study.open("scenes")
@@ -113,7 +111,7 @@ def test_figures_are_shown_in_the_notebook_that_saves_them(smoke):
 
 
 def test_a_second_run_repeats_nothing(smoke, capsys):
-    command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(smoke)]
+    command = ["run", "synthetic", "--profile", "smoke", "--workspace", str(smoke)]
     assert main(command) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks())
 
@@ -133,7 +131,7 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
     shutil.rmtree(run / "products" / "velocity.zarr")
     assert main(["check", str(run)]) == 1
     cube = (run / "data" / "cube.zarr" / "zarr.json").read_bytes()
-    command = ["run", "mer-de-glace", "--profile", "smoke"]
+    command = ["run", "synthetic", "--profile", "smoke"]
     assert main([*command, "--workspace", str(run)]) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 2
     assert main(["check", str(run)]) == 0
@@ -146,7 +144,7 @@ def test_what_the_check_finds_the_next_run_repairs(smoke, tmp_path, capsys):
 def test_a_lost_product_repeats_only_its_notebook(smoke, tmp_path, capsys):
     run = shutil.copytree(smoke, tmp_path / "run")
     shutil.rmtree(run / "products" / "velocity.zarr")
-    command = ["run", "mer-de-glace", "--profile", "smoke"]
+    command = ["run", "synthetic", "--profile", "smoke"]
     assert main([*command, "--workspace", str(run)]) == 0
     assert capsys.readouterr().out.count("up to date (took") == len(notebooks()) - 1
     assert (run / "products" / "velocity.zarr").exists()
@@ -163,7 +161,7 @@ def test_a_study_stays_up_to_date_if_comments_change_and_modules_move(smoke, tmp
     for path in [*package.rglob("*.py"), package / "__init__.pyi", *tmp_path.glob("*/*.ipynb")]:
         text = path.read_text(encoding="utf-8").replace("velocity.flags ", "velocity.bits ")
         path.write_text(text + ("# A comment.\n" if path.suffix == ".py" else ""), encoding="utf-8")
-    command = [sys.executable, "-m", "gdiv", "run", "mer-de-glace", "--profile", "smoke"]
+    command = [sys.executable, "-m", "gdiv", "run", "synthetic", "--profile", "smoke"]
     command += ["--workspace", str(run)]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=True)
     assert done.stdout.count("up to date (took") == len(notebooks())
@@ -176,7 +174,7 @@ def test_equal_seeds_give_equal_claims(smoke, tmp_path):
     repeated = tmp_path / "repeated"
     shutil.copytree(smoke, repeated)
     for number in ("04", "08"):
-        command = ["run", "mer-de-glace", "--profile", "smoke", "--only", number]
+        command = ["run", "synthetic", "--profile", "smoke", "--only", number]
         assert main([*command, "--workspace", str(repeated)]) == 0
     assert (repeated / "claims.json").read_text() == (smoke / "claims.json").read_text()
 
@@ -185,7 +183,7 @@ def test_a_failing_notebook_is_reported_with_its_cell(smoke, tmp_path, capsys):
     workspace = tmp_path / "broken"
     shutil.copytree(smoke, workspace)
     shutil.rmtree(workspace / "data" / "cube.zarr")
-    command = ["run", "mer-de-glace", "--profile", "smoke", "--only", "03"]
+    command = ["run", "synthetic", "--profile", "smoke", "--only", "03"]
     assert main([*command, "--workspace", str(workspace)]) == 1
     message = capsys.readouterr().err
     assert (

@@ -23,7 +23,7 @@ from gdiv.study.stored.run_record import UNFINISHED, read_run
 pytestmark = pytest.mark.skipif(sys.platform == "win32", reason="it has no groups of processes")
 
 OPEN = """import os, pathlib, time, gdiv, pandas
-study = gdiv.open_study("mer-de-glace", "smoke", workspace="..")
+study = gdiv.open_study("synthetic", "smoke", workspace="..")
 def wait_for(name):
     while not pathlib.Path(name).exists():
         time.sleep(0.05)"""
@@ -35,7 +35,7 @@ CLAIM = "study.record('stakes.stack.compared', 2, row='stack')"
 @pytest.fixture
 def make_notebooks(tmp_path):
     """Make notebooks of a new run from the code of each number."""
-    study = open_study("mer-de-glace", "smoke", workspace=tmp_path / "run")
+    study = open_study("synthetic", "smoke", workspace=tmp_path / "run")
     (study.folder / "notebooks").mkdir()
     kernel = {"kernelspec": {"name": "python3", "display_name": "Python 3", "language": "python"}}
 
@@ -139,7 +139,7 @@ def test_a_notebook_with_results_of_the_user_is_not_started_ahead(make_notebooks
 def test_only_short_studies_with_room_run_side_by_side(
     tmp_path, twin, monkeypatch, cores, gigabytes, address, profile, expected
 ):
-    study = open_study("mer-de-glace", profile, "twin", tmp_path)
+    study = open_study("synthetic", profile, "twin", tmp_path)
     assert not module.has_room(study), "its size is unknown"
     study.save("items", twin["items"])
     monkeypatch.setattr(module, "count_cores", lambda: cores)
@@ -153,7 +153,7 @@ def test_only_short_studies_with_room_run_side_by_side(
 
 @pytest.mark.parametrize(("gigabytes", "places"), [(4, 3), (64, 4)])
 def test_the_memory_decides_how_many_notebooks_run(tmp_path, twin, monkeypatch, gigabytes, places):
-    study = open_study("mer-de-glace", "smoke", "twin", tmp_path)
+    study = open_study("synthetic", "smoke", "twin", tmp_path)
     study.save("items", twin["items"])
     monkeypatch.setattr("distributed.system.MEMORY_LIMIT", gigabytes * 1e9)
     assert module.count_places(study) == places

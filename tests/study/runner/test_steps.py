@@ -51,7 +51,7 @@ def summarise(result):
 
 def measure_steps(folder):
     """Version, numbers and the makers of the inputs of each notebook of a run."""
-    study, claims = open_study("mer-de-glace", "smoke", workspace=folder), read_claims(folder)
+    study, claims = open_study("synthetic", "smoke", workspace=folder), read_claims(folder)
     entries = {number: entry for number, entry in read_run(folder).items() if number in VERSIONS}
     steps = {}
     for number, entry in sorted(entries.items()):

@@ -119,7 +119,7 @@ def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
 
 @pytest.mark.slow
 def test_a_study_connects_when_it_opens(workers, tmp_path, capsys):
-    open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
+    open_study("synthetic", "smoke", workspace=str(tmp_path))
     assert f"computing on 2 threads of {workers.scheduler_address}" in capsys.readouterr().out
     assert connect() is connect()
 
@@ -128,7 +128,7 @@ def test_a_study_connects_when_it_opens(workers, tmp_path, capsys):
 def test_an_unreachable_scheduler_gives_one_message(monkeypatch, tmp_path, capsys):
     monkeypatch.setattr(cluster, "PATIENCE", 1.0)
     address = "tcp://127.0.0.1:9"
-    arguments = ["run", "mer-de-glace", "--workspace", str(tmp_path / "run"), "--cluster", address]
+    arguments = ["run", "synthetic", "--workspace", str(tmp_path / "run"), "--cluster", address]
     assert main(arguments) == 1
     error = capsys.readouterr().err
     assert f"the scheduler {address} cannot be reached" in error and "omit both" in error

@@ -60,7 +60,7 @@ def make_pairs(rows=256):
 
 def open_on(folder, url):
     """Open a study whose datasets are stored at a URL."""
-    study = open_study("mer-de-glace", "smoke", workspace=str(folder))
+    study = open_study("synthetic", "smoke", workspace=str(folder))
     choose_storage(study.folder, url)
     return study
 
@@ -106,7 +106,7 @@ def test_a_lost_object_is_named_and_clean_removes_the_objects(bucket, tmp_path, 
     with pytest.raises(StudyError, match=rf"'{NAME}' is damaged: it has \d+ files instead of"):
         study.open(NAME)
     assert "files instead of" in check_run(tmp_path)[name]
-    arguments = ["clean", "mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path)]
+    arguments = ["clean", "synthetic", "--profile", "smoke", "--workspace", str(tmp_path)]
     assert main(arguments) == 0
     assert not path.exists() and not tmp_path.exists()
 
@@ -160,7 +160,7 @@ def test_a_folder_of_a_shared_file_system_is_a_store(tmp_path):
     study.save(NAME, make_pairs())
     assert (tmp_path / "shared" / f"{NAME}.zarr").is_dir()
     assert not list((tmp_path / "run" / "data").glob("*.zarr"))
-    again = open_study("mer-de-glace", "smoke", workspace=str(tmp_path / "run"))
+    again = open_study("synthetic", "smoke", workspace=str(tmp_path / "run"))
     assert again.open(NAME).sizes["pair"] == 4, "the folder of the run names its store"
 
 
@@ -197,7 +197,7 @@ def test_a_store_that_is_gone_gives_one_message(bucket, tmp_path, capsys):
     files = dataset_folder(tmp_path).fs
     files.rm(bucket, recursive=True)
     for command in ("check", "clean"):
-        arguments = ["mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path)]
+        arguments = ["synthetic", "--profile", "smoke", "--workspace", str(tmp_path)]
         assert main([command, *arguments]) == 1
         assert f"the store {bucket}/run cannot be used" in capsys.readouterr().err
     assert tmp_path.exists()

@@ -79,7 +79,7 @@ def test_a_truncated_or_changed_table_is_detected(text, tmp_path):
 
 
 def test_a_damaged_result_is_named_with_the_notebook_that_makes_it(tmp_path):
-    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
+    study = open_study("synthetic", "smoke", workspace=str(tmp_path))
     table = pd.DataFrame({"method": ["stack"], "rmse": [1.0], "misfit": [1.0]})
     study.save("recipe-scores", table)
     path = study.path("recipe-scores")
@@ -105,7 +105,7 @@ def test_damaged_claims_are_named_with_a_remedy(tmp_path):
 def test_a_run_of_format_1_is_checked_chunk_by_chunk(store, tmp_path, capsys):
     files_and_bytes = measure_size(store)[:2]
     (tmp_path / RECORD).write_text(json.dumps({"03": {"measures": {store.name: files_and_bytes}}}))
-    arguments = ["check", "mer-de-glace", "--workspace", str(tmp_path)]
+    arguments = ["check", "synthetic", "--workspace", str(tmp_path)]
     assert main(arguments) == main(["check", str(tmp_path)]) == 0
     assert capsys.readouterr().out.count("1 results in") == 2
     chunk = chunks(store)[2]
@@ -118,7 +118,7 @@ def test_a_run_of_format_1_is_checked_chunk_by_chunk(store, tmp_path, capsys):
 
 
 def test_changed_metadata_is_found_when_a_dataset_is_opened(tmp_path):
-    study = open_study("mer-de-glace", "smoke", workspace=str(tmp_path))
+    study = open_study("synthetic", "smoke", workspace=str(tmp_path))
     coords = {"y": [1.0, 0.0], "x": [0.0, 1.0]}
     study.save("mine", xr.Dataset({"u": (("y", "x"), np.eye(2))}, coords, {"spacing": 10}))
     root = study.path("mine") / "zarr.json"

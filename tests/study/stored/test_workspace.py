@@ -48,7 +48,7 @@ def holding_process(tmp_path):
 
 @pytest.mark.slow
 def test_a_second_run_is_refused_in_one_line(holding_process, tmp_path, capsys):
-    assert main(["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path)]) == 1
+    assert main(["run", "synthetic", "--profile", "smoke", "--workspace", str(tmp_path)]) == 1
     message = capsys.readouterr().err
     assert "in use by another run" in message and message.count("\n") == 1
 
@@ -83,7 +83,7 @@ def test_a_file_instead_of_a_folder_raises_a_one_sentence_error(tmp_path):
 def test_a_read_only_folder_raises_a_one_sentence_error(unprivileged_user, tmp_path):
     tmp_path.chmod(0o500)
     code = "import sys; from gdiv.command import main; sys.exit(main(sys.argv[1:]))"
-    command = ["run", "mer-de-glace", "--profile", "smoke", "--workspace", str(tmp_path / "run")]
+    command = ["run", "synthetic", "--profile", "smoke", "--workspace", str(tmp_path / "run")]
     done = subprocess.run(
         [sys.executable, "-c", code, *command],
         capture_output=True,
@@ -115,7 +115,7 @@ def test_runs_are_in_the_checkout_regardless_of_its_name(tmp_path):
     shutil.copy(ROOT / "data_catalog.yaml", clone)
     code = """
 from gdiv.study.stored.workspace import default_workspace
-print(default_workspace("mer-de-glace", "demo", ""))
+print(default_workspace("synthetic", "demo", ""))
 """
     environment = os.environ | {"PYTHONPATH": str(clone), "PYTHONIOENCODING": "utf-8"}
     done = subprocess.run(
@@ -126,7 +126,7 @@ print(default_workspace("mer-de-glace", "demo", ""))
         encoding="utf-8",
         check=True,
     )
-    assert done.stdout.strip() == str(clone / "runs" / "mer-de-glace-demo")
+    assert done.stdout.strip() == str(clone / "runs" / "synthetic-demo")
 
 
 @pytest.mark.parametrize(
