@@ -27,9 +27,9 @@ glaciers:
       relief: 1100
       snow_line: 2750
       years: [2020, 2021, 2022]
+      conditions: {standing_bumps: 4, standing_crevasses: 0.09} # fitted to real scenes; see docs/study.md
       branches:
         - name: trunk
-          ogives: true
           debris: 0.4
           points:
             - [7.04469, 42.89401, 620, 110]

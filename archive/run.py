@@ -29,6 +29,7 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record
 from gdiv.base.installation import environment
 from gdiv.base.safe_writing import write_json
+from gdiv.catalog import Glacier
 from gdiv.checks.data_sets import RHONE_GPS, STACKS, fetch_together, find_set
 from gdiv.checks.originals import DataError
 from gdiv.checks.swiss_references import GPS_CREDIT

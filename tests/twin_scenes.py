@@ -5,7 +5,7 @@ import json
 import numpy as np
 import rasterio
 
-from gdiv.pixels.sampling import pixel_grid, sample_at
+from gdiv.pixels.sampling import pixel_grid
 from gdiv.twin.acquisitions import Clock, Distortion, Patterns
 from gdiv.twin.ice import advect
 
@@ -32,9 +32,9 @@ def choose_clear_pair(twin, year):
 
 
 def true_displacement(truth, reference, secondary):
-    """Find ``u, v`` (pixels) between two scenes; NaN where ice is lost, as by calving.
+    """Find ``u, v`` (pixels) between two scenes.
 
-    It includes the geolocation errors of both scenes and the drift of ice mélange, so that
+    It includes the geolocation errors of both scenes, so that
     ``secondary(x + u, y + v) = reference(x, y)`` holds for the images.
     """
     patterns = Patterns(truth.relief.values, truth.thinning_pattern.values)
@@ -44,13 +44,8 @@ def true_displacement(truth, reference, secondary):
     clock = Clock(*(truth.attrs[f"clock_{name}"] for name in Clock._fields))
     ice_years = clock.ice_years(float(first.day), float(second.day))
     moved = advect(truth.vx.values, truth.vy.values, truth.attrs["spacing"], points, ice_years)
-    along = truth.along.values  # position down the streams
-    afloat = sample_at(along, points) > float(first.front)
-    drift = second.drift.values - first.drift.values
-    moved = np.where(afloat, points + drift[:, None, None], moved)
-    still_afloat = sample_at(along, moved) > float(second.front)
     found = _from_world(_distortion(second), patterns, moved)
-    u, v = np.where(afloat == still_afloat, found - pixels, np.nan).astype(np.float32)
+    u, v = (found - pixels).astype(np.float32)
     return u, v
 
 

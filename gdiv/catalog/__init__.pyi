@@ -1,7 +1,6 @@
 from .glacier import (
     Branch as Branch,
     CatalogError as CatalogError,
-    Front as Front,
     Glacier as Glacier,
     Pairing as Pairing,
     Season as Season,

@@ -229,24 +229,10 @@ class Branch(Entry):
     )
 
 
-class Front(Entry):
-    """Calving front of the synthetic twin, with ice mélange in the fjord beyond it."""
-
-    position: Annotated[float, Field(gt=0, lt=1)] = Field(
-        description="position on the centreline at the middle of the rendered period, 0 to 1"
-    )
-    advance: float = Field(
-        0, description="speed at which the front moves down the centreline, m/yr; negative: retreat"
-    )
-    drift: Annotated[float, Field(ge=0)] = Field(
-        description="distance that the mélange drifts between two scenes, sigma, m"
-    )
-
-
 class TwinConditions(Entry):
-    """Difficulties of the synthetic twin; each is switched off by zero, false or null.
+    """Difficulties of the synthetic twin; each is switched off by zero or false.
 
-    The defaults were calibrated on real scenes; `docs/study.md` describes the twin.
+    The defaults are easier than real ice; `docs/study.md` says how those of the demo were set.
     """
 
     seasonal_speed: Annotated[float, Field(ge=0, lt=1)] = Field(
@@ -287,7 +273,6 @@ class TwinConditions(Entry):
         description="fractions of the speed that remain at a margin in spite of drag: in the "
         "profile of each stream, and near the outline",
     )
-    front: Front | None = Field(None, description="calving front, if the glacier has one")
     standing_bumps: Annotated[float, Field(ge=0)] = Field(
         0, description="height of bumps that the bed holds in place and the sun shades, sigma, m"
     )

@@ -16,6 +16,7 @@ OF_CHAIN = {
     "network": ("small", "pixels", "gdiv"),
 }
 OF_CATALOG = {
+    "glaciers": {ANY: {"twin": {"conditions": {"front": ANY}}}},
     "profiles": {ANY: {"source": ANY, "early_source": ANY, "matchers": ANY, "chain": OF_CHAIN}},
     "services": {
         "itslive": {"stac": ANY, "catalog": ANY},

@@ -39,7 +39,7 @@ SECTION = 4 / 3
 SECTION_LOSS = 2 / 5 - 2 / 7
 #: Smoothing of the balance, m.
 SMOOTHING = 100.0
-# Unless a source is given, numbers were chosen by eye on the twin of the Mer de Glace.
+# Unless a source is given, numbers were chosen by eye.
 CENTRELINE_STEP = 20  # m between points of a centreline
 MIN_CENTRELINE_POINTS = 200
 # Speed falls from the centreline to the margin as 1 - |across|^4: the profile of ice resisted only
@@ -90,7 +90,6 @@ class Streams(NamedTuple):
     thickness: Image  # m
     weight: Image  # sum of the weights
     age: Image  # years since the icefall, not a mean; NaN outside streams with ogives
-    length: float  # m, of the longest centreline
     outline: shapely.Geometry
 
 
@@ -121,8 +120,8 @@ class _Stream(NamedTuple):
 class Ice:
     """Geometry and motion of the twin's ice on a grid, as arrays ``(H, W)`` in m and m/yr.
 
-    Seed 0 gives the glacier of the catalog, whose stakes move at the measured speeds. `vx` (east),
-    `vy` (north), `debris`, `along` and `thickness` are as in `Streams`, and 0 off the ice.
+    Seed 0 gives the glacier of the catalog, and other seeds vary it. `vx` (east),
+    `vy` (north), `debris` and `thickness` are as in `Streams`, and 0 off the ice.
     """
 
     def __init__(self, glacier: Glacier, geobox: GeoBox, seed: int = 0) -> None:
@@ -147,8 +146,6 @@ class Ice:
         # Fraction of ice in each pixel: the mask at the resolution of the instrument.
         self.fraction: Image = ndimage.gaussian_filter(self.mask.astype(np.float32), MASK_SMOOTHING)
         self.elevation: Image = self._surface(streams, twin.elevation)
-        self.along: Image = streams.along * self.mask
-        self.length = streams.length
         self.thickness: Image = streams.thickness * self.mask
         # Ice thins most at the terminus, not at all at the head, and less towards the margins.
         foot, head = twin.elevation
@@ -199,11 +196,9 @@ def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) 
     weight = np.zeros(grid[0].shape)
     sums = np.zeros((5, *weight.shape))
     age = np.full(weight.shape, np.nan)
-    length = 0.0
     for branch in branches:
         line = _centreline(branch, to_grid)
         polygons.append(_channel_polygon(line))
-        length = max(length, float(line.distance[-1]))
         stream = _stream(line, branch.debris, twin, *grid)
         weight += stream.weight
         parts = (stream.east, stream.north, stream.debris, stream.along, stream.thickness)
@@ -212,7 +207,7 @@ def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) 
             age = np.where(stream.weight > 0, stream.age, np.nan)
     east, north, debris, along, thickness = sums / np.maximum(weight, MIN_WEIGHT)
     outline = shapely.union_all(polygons).buffer(0)
-    return Streams(east, north, debris, along, thickness, weight, age, length, outline)
+    return Streams(east, north, debris, along, thickness, weight, age, outline)
 
 
 def _centreline(branch: Branch, to_grid: Transformer) -> _Centreline:

@@ -20,7 +20,6 @@ from gdiv.pixels.warping import interpolate, interpolate_spline
 from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_description
 from gdiv.twin.ice import advect
 from gdiv.twin.surface import (
-    ICE_MIN,
     Surface,
     classify_surface,
     confuse_classes,
@@ -32,7 +31,7 @@ from gdiv.twin.surface import (
 )
 from gdiv.twin.world import AGEING_YEARS, World
 
-# All numbers were chosen by eye on the twin of the Mer de Glace.
+# All numbers were chosen by eye.
 # Sun at the time of Sentinel-2's pass, about 10:30 local time; it is highest early in the season.
 SUN_ELEVATION = 62  # degrees, the highest of the season
 SUN_DESCENT = 28  # degrees, times a power of the fraction of the season from the peak
@@ -100,7 +99,6 @@ class _View:
     on_ice: Mask  # pixels with ice
     ice_columns: Series  # position of their material on the reference date
     ice_rows: Series
-    melange: Mask  # pixels of ice mélange beyond a calving front
 
     def sample(self, lattice: Component) -> Image:
         """Sample a lattice of light or snow."""
@@ -138,7 +136,7 @@ def image_world(
 
     years = (acquisition.day - world.epoch).days / DAYS_PER_YEAR
     ice = _ice_surface(world, view, years, rng)
-    reflectance = _blend_ground_and_ice(world, view, ice, day, rng)
+    reflectance = _blend_ground_and_ice(world, view, ice, rng)
     snow = _snow_cover(world, view, acquisition)
     buried = conditions.firn_texture * ice.texture * ice.fraction
     reflectance = _cover_with_snow(reflectance, snow, view.sample(world.patchiness), buried, rng)
@@ -180,14 +178,12 @@ def _view(world: World, distortion: Distortion, day: float) -> _View:
     columns, rows = distortion.to_world(world.patterns, *pixel_grid((height, width), np.float64))
     columns, rows = columns + world.pad, rows + world.pad
     fraction = interpolate(world.ice.fraction, columns, rows)
-    along = interpolate(world.ice.along, columns, rows)
-    melange = (fraction > ICE_MIN) & (along > world.front.state(day).limit)
-    on_ice = (fraction > MIN_FRACTION) & ~melange
+    on_ice = fraction > MIN_FRACTION
     # For scenes after the reference date, the material was upstream of its pixel.
     years = world.clock.ice_years(world.epoch.toordinal(), day)
     points = np.stack([columns, rows])[:, on_ice]
     ice_columns, ice_rows = advect(world.ice.vx, world.ice.vy, world.spacing, points, -years)
-    return _View(rows, columns, on_ice, ice_columns, ice_rows, melange)
+    return _View(rows, columns, on_ice, ice_columns, ice_rows)
 
 
 def _ice_surface(world: World, view: _View, years: float, rng: np.random.Generator) -> _IceSurface:
@@ -217,20 +213,16 @@ def _fade(textures: list[Image], view: _View, years: float) -> Image:
 
 
 def _blend_ground_and_ice(
-    world: World, view: _View, ice: _IceSurface, day: float, rng: np.random.Generator
+    world: World, view: _View, ice: _IceSurface, rng: np.random.Generator
 ) -> Image:
-    """Reflectance of stable ground, ice and mélange, blended at the margin of the ice.
+    """Reflectance of stable ground and ice, blended at the margin of the ice.
 
     Stable ground changes from day to day: wet rock, melting snow and plants.
     """
     ground = view.sample_ground(world.ground_spline)
     daily = draw_texture(view.rows.shape, DAILY_SLOPE, rng)
     ground = ground * np.exp(world.conditions.ground_change * daily)
-    reflectance = ground * (1 - ice.fraction) + ice.reflectance * ice.fraction
-    if view.melange.any():
-        melange = world.front.melange(view.columns, view.rows, day)
-        reflectance = np.where(view.melange, melange, reflectance)
-    return reflectance
+    return ground * (1 - ice.fraction) + ice.reflectance * ice.fraction
 
 
 def _snow_cover(world: World, view: _View, acquisition: Acquisition) -> Image:

@@ -40,7 +40,7 @@ SCL = {
 }
 #: Rows and columns of a periodic texture.
 TEXTURE_SIZE = 512
-# Clouds. All numbers were chosen by eye on the twin of the Mer de Glace.
+# Clouds. All numbers were chosen by eye.
 CLOUD_LENGTH = 2000  # m, correlation length of the largest clouds
 CLOUD_OCTAVES = 6
 MIN_CLOUD_LENGTH = 2  # pixels

@@ -1,19 +1,15 @@
-"""The world that all scenes of a twin show: ice, valley walls, textures and calving front."""
+"""The world that all scenes of a twin show: ice, valley walls and textures."""
 
 from datetime import date
-from typing import NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 from odc.geo.geobox import GeoBox
 from scipy import ndimage
 
-from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.catalog import Front, Glacier
-from gdiv.pixels.arrays import Component, Image
-from gdiv.pixels.textures import fractal_texture, smooth_field
+from gdiv.catalog import Glacier
+from gdiv.pixels.arrays import Image
+from gdiv.pixels.textures import smooth_field
 from gdiv.twin.acquisitions import (
-    FRONT_KEY,
     STANDING_KEY,
     WORLD_KEY,
     Patterns,
@@ -21,16 +17,11 @@ from gdiv.twin.acquisitions import (
     require_description,
 )
 from gdiv.twin.ice import Ice, vary_branches
-from gdiv.twin.surface import TEXTURE_SIZE, draw_relief, draw_texture, mix
+from gdiv.twin.surface import draw_relief, draw_texture, mix
 
-# Mélange; chosen by eye on Sentinel-2 scenes of Greenland's fjords.
-MELANGE_SLOPE = 1.0  # of the spectrum of its blocks
-ICE_LEVEL = -0.3  # threshold of unit noise above which a pixel is ice instead of water
-LEVEL_WIDTH = 0.4
-BLOCK_CONTRAST = 0.25  # of log-brightness
 #: Textures of the ageing of the surface; one replaces the other every year.
 AGEING_YEARS = 8
-# All numbers were chosen by eye on the twin of the Mer de Glace.
+# All numbers were chosen by eye.
 LATTICE_MARGIN = 12  # pixels beyond the farthest travel, for interpolation
 MAX_PAD = 400  # pixels, so that the lattice of a very fast glacier fits into memory
 RELIEF_SMOOTHING = 300  # m, sigma; errors of an elevation model are smooth
@@ -101,9 +92,6 @@ class World:
         self.conditions = twin.conditions
         self.clock = clock_of(glacier)
         self.ice = Ice(glacier, self.grid, seed)
-        self.front = CalvingFront(
-            twin.conditions.front, self.ice.length, self.clock.middle, self.spacing, seed
-        )
         # The steps below draw from one generator, so a different order would change the world.
         self.elevation = draw_relief(
             self.ice.distance, self.ice.elevation, twin.relief, self.spacing, rng
@@ -195,49 +183,6 @@ class World:
         speed = np.hypot(self.ice.vx, self.ice.vy)
         fast = np.clip(speed / (CREVASSE_SPEED * speed.max()) - 0.5, 0, 1)
         return CREVASSE_CONTRAST * crevasses * fast
-
-
-class FrontState(NamedTuple):
-    """Front and mélange at one scene."""
-
-    limit: float  # position down the centreline, 0 to 1; infinite without a front
-    drift: npt.NDArray[np.floating]  # (2,), of the mélange along columns and rows, pixels
-
-
-class CalvingFront:
-    """Front over time, on a centreline of `length` metres; None for ice without one.
-
-    On the ordinal day `middle`, it is at its position in the catalog.
-    """
-
-    def __init__(
-        self, front: Front | None, length: float, middle: float, spacing: float, seed: int
-    ) -> None:
-        self.front = front
-        self.length = length
-        self.middle = middle
-        self.spacing = spacing
-        self.seed = seed
-
-    def state(self, day: float) -> FrontState:
-        """Compute the front and the drift of the mélange on an ordinal day."""
-        if self.front is None:
-            return FrontState(float("inf"), np.zeros(2))
-        years = (day - self.middle) / DAYS_PER_YEAR
-        limit = self.front.position + self.front.advance * years / self.length
-        rng = np.random.default_rng([self.seed, FRONT_KEY, int(day)])
-        drift = np.round(rng.normal(0, self.front.drift / self.spacing, 2), 3)
-        return FrontState(limit, drift)
-
-    def melange(self, columns: Component, rows: Component, day: float) -> Image:
-        """Sample the reflectance ``(4, H, W)`` of the mélange at points of the lattice."""
-        texture = fractal_texture(TEXTURE_SIZE, MELANGE_SLOPE, [self.seed, FRONT_KEY])
-        drift = self.state(day).drift
-        blocks = ndimage.map_coordinates(
-            texture, [rows - drift[1], columns - drift[0]], order=3, mode="grid-wrap"
-        )
-        ice = np.clip(0.5 + (blocks - ICE_LEVEL) / LEVEL_WIDTH, 0, 1)
-        return mix({"ice": ice, "water": 1 - ice}) * np.exp(BLOCK_CONTRAST * blocks)
 
 
 def _spline(lattice: Image) -> Image:

@@ -74,3 +74,11 @@ def test_the_chain_of_a_stored_result_opens_but_a_new_one_is_strict():
     for changes in ({"labels": "robust"}, {"network": "small"}):
         with pytest.raises(ValidationError):
             Chain(**changes)
+
+
+def test_a_twin_with_a_calving_front_opens_without_it(glacier, use_catalog):
+    entry = glacier.model_dump(mode="json", exclude_defaults=True)
+    entry["twin"]["conditions"] = {"thinning": 12, "front": {"position": 0.7, "drift": 80}}
+    use_catalog(json.dumps({"glaciers": {"mine": entry}}))
+    with pytest.warns(UserWarning, match="remove glaciers.mine.twin.conditions.front$"):
+        assert load_catalog().glaciers["mine"].twin.conditions.thinning == 12
