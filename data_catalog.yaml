@@ -18,10 +18,15 @@ glaciers:
     pairing: {rule: annual}
     years: {train: [2021, 2022], validation: [2020, 2021]}
     speed: [0, 90]
-    stakes: # their speeds are those of the rendered ice
-      - {name: Upper, lon: 7.03839, lat: 42.92277, speed: {}, source: invented}
-      - {name: Middle, lon: 7.04075, lat: 42.94334, speed: {}, source: invented}
-      - {name: Lower, lon: 7.02676, lat: 42.95653, speed: {}, source: invented}
+    stakes: # at every second point of the two large streams; their speeds are those of the rendered ice
+      - {name: A1, lon: 7.03794, lat: 42.91371, speed: {}, source: invented}
+      - {name: A2, lon: 7.04116, lat: 42.92818, speed: {}, source: invented}
+      - {name: A3, lon: 7.04492, lat: 42.93724, speed: {}, source: invented}
+      - {name: A4, lon: 7.04075, lat: 42.94334, speed: {}, source: invented}
+      - {name: A5, lon: 7.03370, lat: 42.95101, speed: {}, source: invented}
+      - {name: A6, lon: 7.02676, lat: 42.95653, speed: {}, source: invented}
+      - {name: B1, lon: 7.07506, lat: 42.92154, speed: {}, source: invented}
+      - {name: B2, lon: 7.06134, lat: 42.92942, speed: {}, source: invented}
     twin: # points of a centreline: longitude, latitude, half width, speed
       elevation: [1500, 2450]
       relief: 1100

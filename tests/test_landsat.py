@@ -33,7 +33,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     study = open_study("synthetic", "smoke", source, str(tmp_path / "study"))
     assert study.grid.resolution.x == 30
     claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
-    assert claims["stakes.stack.sites"] == 3 and claims["means.stack.at_stakes"] < 30 / 5
+    assert claims["stakes.stack.sites"] == 8 and claims["means.stack.at_stakes"] < 30 / 5
     # These show the published results, a second glacier that is a twin, and lessons.
     synthetic = ("notebooks/00", "notebooks/09", "figures/second-glacier")
     synthetic += ("figures/cost-volume", "figures/levels")
@@ -42,7 +42,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     assert not [name for name in names if not name.startswith(synthetic)]
     stakes = scenes / "stakes.geojson"
     stakes.write_text(
-        stakes.read_text(encoding="utf-8").replace("Upper", "Moved"), encoding="utf-8"
+        stakes.read_text(encoding="utf-8").replace("A1", "Moved"), encoding="utf-8"
     )
     capsys.readouterr()
     assert main([*run, "--only", "09"]) == 0

@@ -77,6 +77,7 @@ def test_a_glacier_without_outline_raises_an_error_with_the_remedy(service_study
 def test_moving_terrain_is_read_from_the_inventory_and_a_file_beside_the_scenes(
     twin_study, glacier
 ):
+    twin_study = replace(twin_study, glacier=glacier)
     grid = study_grid(glacier.bbox, glacier.epsg)
     west, south, east, north = glacier.bbox
     twin_study.companions.mkdir(parents=True)
@@ -124,10 +125,10 @@ def test_scenes_on_this_machine_contact_only_the_services_that_are_named(
     source, twin_folder, tmp_path, use_catalog
 ):
     source = str(twin_folder / "items.json") if source == "file" else source
-    study = open_study("mer-de-glace", "smoke", source, tmp_path / "run")
+    study = open_study("synthetic", "smoke", source, tmp_path / "run")
     assert set(study.services.model_dump().values()) == {None}
     use_catalog("services: {outlines: ['http://127.0.0.1:9']}")
-    study = open_study("mer-de-glace", "smoke", source, tmp_path / "run")
+    study = open_study("synthetic", "smoke", source, tmp_path / "run")
     assert study.services.outlines == ["http://127.0.0.1:9"]
     assert study.services.elevation is None
 

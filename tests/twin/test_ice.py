@@ -3,9 +3,10 @@
 import numpy as np
 import pytest
 import shapely
+from places import glacier_with_twin
 from pyproj import Transformer
 
-from gdiv.catalog import Branch, TwinDescription, load_catalog
+from gdiv.catalog import Branch, TwinDescription
 from gdiv.scenes.grid import study_grid
 from gdiv.twin.ice import DEPTH_FACTOR, SMOOTHING, Ice, advect, join_streams, mass_balance
 
@@ -15,8 +16,8 @@ POINTS = [(6.94, 45.890 + 0.002 * step, 200, 30 + 10 * step) for step in range(5
 
 
 @pytest.mark.slow
-def test_stakes_move_at_the_speed_of_the_centreline():
-    entry = load_catalog().glaciers["synthetic"]
+def test_stakes_move_at_their_published_speed():
+    entry = glacier_with_twin("mer-de-glace")
     grid = study_grid(entry.bbox, entry.epsg)
     ice = Ice(entry, grid)
     to_grid = Transformer.from_crs(4326, entry.epsg, always_xy=True)
