@@ -48,7 +48,7 @@ def test_other_options_or_outlines_do_not_silently_reuse_the_old_catalog(
 
 def test_a_region_without_runnable_glaciers_gives_one_sentence(outlines, tmp_path, capsys):
     region = ["region", str(outlines), "--years", "2020", "2021", "-o", str(tmp_path / "region")]
-    assert main([*region, "--profile", "smoke", "--run"]) == 1
+    assert main([*region, "--source", "twin", "--run"]) == 1
     output = capsys.readouterr()
     assert "no twin description" in output.out and "no glacier can run" in output.err
     assert "add --run" not in output.out

@@ -153,7 +153,7 @@ def test_only_short_studies_with_room_run_side_by_side(
 
 @pytest.mark.parametrize(("gigabytes", "places"), [(4, 3), (64, 4)])
 def test_the_memory_decides_how_many_notebooks_run(tmp_path, twin, monkeypatch, gigabytes, places):
-    study = open_study("synthetic", "smoke", "twin", tmp_path)
+    study = open_study("mer-de-glace", "smoke", "http://127.0.0.1:9", tmp_path)
     study.save("items", twin["items"])
     monkeypatch.setattr("distributed.system.MEMORY_LIMIT", gigabytes * 1e9)
     assert module.count_places(study) == places
