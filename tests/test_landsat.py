@@ -41,9 +41,7 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     names = [path.relative_to(study.folder).as_posix() for path in marked]
     assert not [name for name in names if not name.startswith(synthetic)]
     stakes = scenes / "stakes.geojson"
-    stakes.write_text(
-        stakes.read_text(encoding="utf-8").replace("A1", "Moved"), encoding="utf-8"
-    )
+    stakes.write_text(stakes.read_text(encoding="utf-8").replace("A1", "Moved"), encoding="utf-8")
     capsys.readouterr()
     assert main([*run, "--only", "09"]) == 0
     assert "notebooks 01, 06, 07, 08 are out of date" in capsys.readouterr().out
