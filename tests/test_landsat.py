@@ -1,11 +1,13 @@
 """The whole study on scenes of Landsat."""
 
+import json
 import shutil
 
 import pytest
 from flavours import write_flavour
 from synthetic import is_marked, list_files
 
+from gdiv.catalog import load_catalog
 from gdiv.command import main
 from gdiv.study.claims import read_claims
 from gdiv.study.opening import open_study
@@ -21,16 +23,20 @@ def test_the_study_runs_on_landsat(tmp_path, capsys, monkeypatch):
     """
     for name in ("GDIV_DATA", "XDG_CACHE_HOME"):  # notebook 09 then finds no real scenes
         monkeypatch.setenv(name, str(tmp_path / "empty"))
+    # Under the demo's own key, every identifier would look like a mark of synthetic data.
+    entry = load_catalog().glaciers["synthetic"].model_dump(mode="json")
+    (tmp_path / "own.yaml").write_text(json.dumps({"glaciers": {"valley": entry}}))
+    monkeypatch.setenv("GDIV_CATALOG", str(tmp_path / "own.yaml"))
     twin = tmp_path / "twin"
-    open_study("synthetic", "smoke", workspace=str(tmp_path)).scene_source()
+    open_study("valley", "smoke", workspace=str(tmp_path)).scene_source()
     scenes = write_flavour(twin, tmp_path / "scenes", "landsat")
     for name in ("outline.geojson", "stakes.geojson"):
         shutil.copy(twin / name, scenes)
     source = f"earth-search-landsat@{scenes / 'items.json'}"
-    run = ["run", "synthetic", "--profile", "smoke"]
+    run = ["run", "valley", "--profile", "smoke"]
     run += ["--source", source, "--workspace", str(tmp_path / "study")]
     assert main(run) == 0
-    study = open_study("synthetic", "smoke", source, str(tmp_path / "study"))
+    study = open_study("valley", "smoke", source, str(tmp_path / "study"))
     assert study.grid.resolution.x == 30
     claims = {key: claim["value"] for key, claim in read_claims(study.folder).items()}
     assert claims["stakes.stack.sites"] == 8 and claims["means.stack.at_stakes"] < 30 / 5
