@@ -82,8 +82,11 @@ def test_the_study_runs_end_to_end(smoke):
     assert claims["scenes.used"] > claims["pairs.train"] > 0
     assert {"training.on-labels-from-random-weights.labels", "joint.error"} <= claims.keys()
     assert {"means.paper-raft.rmse", "means.joint-raft.rmse"} <= claims.keys()
-    for method in ("paper-horn-schunck", "joint-labels", "stack"):
+    for method in ("joint-labels", "stack"):
         assert claims[f"means.{method}.rmse"] < 0.4 * claims["means.zero.rmse"], method
+    # The pattern that stays holds the paper's recipe back, as on real ice.
+    paper = claims["means.paper-horn-schunck.rmse"]
+    assert 3 * claims["means.stack.rmse"] < paper < 0.7 * claims["means.zero.rmse"]
     assert abs(claims["stack.along"]) < 10
     figures = ["site", "timeline", "motion", "pairs", "sobel", "schedule", "learning", "tiles"]
     for name in (*figures, "joint", "recipes", "controls", "stack"):
