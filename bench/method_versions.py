@@ -34,13 +34,13 @@ def _hash_scripts(*names: str) -> str:
 
 
 METHODS = {
-    "joint": Method("7", "raft/joint_* raft/planes.py", "stack training"),
+    "joint": Method("8", "raft/joint_* raft/planes.py", "stack training"),
     "registration": Method(
         "",
         """stack/scenes.py stack/covers.py stack/lakes.py stack/pairing.py stack/seasons.py
         stack/preparation.py stack/registration.py stack/drift.py stack/layout.py""",
     ),
-    "stack": Method("5", "stack/* pixels/tracing.py", "registration maps"),
+    "stack": Method("6", "stack/* pixels/tracing.py", "registration maps"),
     "paper": Method("4", "paper/* raft/pair_* raft/paper_network.py", "maps training"),
     "training": Method("", "raft/*"),
     "tongues": Method("1", "twin/tongues.py"),
