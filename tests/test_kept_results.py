@@ -54,9 +54,9 @@ def test_every_declared_version_has_a_case_and_every_numerical_file_a_method():
         "stack/",
         "paper/",
         "raft/",
-        "velocity/",
+        "maps/",
         "twin/",
-        "validation/",
+        "checks/",
     )
     assert all(find_owner(file) for file in files if file.startswith(rooms))
     for name, method in METHODS.items():

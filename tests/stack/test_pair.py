@@ -17,7 +17,7 @@ import gdiv
 from gdiv.command import main
 from gdiv.figures import plot_speed_map
 from gdiv.maps import tiled
-from gdiv.maps.flags import has_flag
+from gdiv.maps.flags import has_flag, is_doubted
 from gdiv.pixels.textures import fractal_texture
 from gdiv.stack import layout
 
@@ -208,7 +208,8 @@ def test_velocities_are_exported_on_the_grid_of_the_images(velocity, tmp_path):
     assert {path.stem for path in written} == layers
     with rasterio.open(tmp_path / "out" / "vx.tif") as file:
         assert file.crs.to_epsg() == 32632 and file.transform == GRID.affine
-        assert np.array_equal(file.read(1), velocity.vx.values, equal_nan=True)
+        undoubted = velocity.vx.where(~is_doubted(velocity["flags"].values))
+        assert np.array_equal(file.read(1), undoubted, equal_nan=True)
 
 
 def test_a_masked_velocity_keeps_its_crs(velocity, tmp_path):
@@ -247,7 +248,7 @@ def test_a_constant_image_is_rejected_before_it_is_matched(pair):
 def test_a_reopened_store_can_be_exported(velocity, tmp_path, packed):
     store = velocity.gdiv.to_zarr(tmp_path / "velocity.zarr", packed=packed)
     again = xr.open_zarr(store, consolidated=False)
-    again.where(again.v >= 0).gdiv.to_geotiff(str(tmp_path / "out"))
+    again.where(again.v >= 0).gdiv.to_geotiff(str(tmp_path / "out"), keep_flagged=True)
     with rasterio.open(tmp_path / "out" / "v.tif") as file:
         assert file.crs.to_epsg() == 32632
         assert np.allclose(file.read(1), velocity.v, atol=0.01, equal_nan=True)
