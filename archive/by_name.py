@@ -25,7 +25,7 @@ from gdiv.base.parallel import VARIABLES
 from gdiv.catalog import Glacier
 from gdiv.command.stake_report import TABLE
 from gdiv.scenes.sensors import CLASSES
-from gdiv.study.by_name import open_glacier
+from gdiv.jobs.by_name import open_glacier
 
 COLLECTION = "classified"
 #: Folders of the results of both commands.

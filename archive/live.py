@@ -31,8 +31,8 @@ from gdiv.checks.stake_files import read_stakes
 from gdiv.maps.field import Field
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.inventory import FoundGlacier
-from gdiv.study.by_name import load_planned
-from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.jobs.by_name import load_planned
+from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 
 GLACIERS = ("rhone", "mer-de-glace")
 #: Latest surveyed years that are mapped.

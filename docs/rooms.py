@@ -17,7 +17,7 @@ Arrows = dict[str, set[str]]
 #: From the ground up. A room imports only rooms before it.
 ORDER = (
     "base", "catalog", "pixels", "scenes", "twin", "maps", "stack", "paper", "raft",
-    "checks", "figures", "accessor", "study", "command",
+    "checks", "figures", "accessor", "jobs", "study", "region", "command",
 )  # fmt: skip
 
 

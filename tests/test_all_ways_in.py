@@ -21,8 +21,8 @@ from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.maps.years import list_year_maps
 from gdiv.study.annual import solve_stack, stack_product
-from gdiv.study.glacier_plan import plan_glacier
-from gdiv.study.region import running
+from gdiv.jobs.glacier_plan import plan_glacier
+from gdiv.region import running
 
 pytestmark = [
     pytest.mark.slow,

@@ -84,3 +84,8 @@ def escape_file_name(text: str) -> str:
     if len(encoded) <= MAX_NAME and not DEVICES.fullmatch(name):
         return name
     return f"{encoded[:MAX_NAME].decode(errors='ignore')}-{hash_parts(encoded)[:8]}"
+
+
+def key_of(name: str) -> str:
+    """Turn a name into a key of the catalog: lower-case letters, digits and hyphens."""
+    return escape_file_name(name) or "glacier"

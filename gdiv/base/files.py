@@ -85,3 +85,11 @@ def cache_folder(*parts: str) -> Path:
 @cache
 def _temporary_folder(*_parts: str) -> Path:
     return Path(tempfile.mkdtemp())
+
+
+def relative(path: str | Path, start: Path) -> str:
+    """Make a path relative to a folder, or absolute if it is on another drive on Windows."""
+    try:
+        return os.path.relpath(path, start)
+    except ValueError:
+        return str(Path(path).resolve())

@@ -1,6 +1,6 @@
 """Version of the format in which gdiv stores runs, datasets, products, weights and catalogs.
 
-Formats 0 and 1 did not record their version. `gdiv.study.stored.run_record` opens their results.
+Formats 0 and 1 did not record their version. `gdiv.study.results` opens their results.
 """
 
 import re

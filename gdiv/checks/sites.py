@@ -4,7 +4,6 @@ Every site then counts once, however often it was surveyed.
 """
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple
 
 import geopandas as gpd
 import numpy as np
@@ -21,20 +20,13 @@ from gdiv.checks.surveys import YEAR, has_vectors, surveyed_ends
 from gdiv.maps.years import REPEATS_LABEL, without_years
 
 
-class Selection(NamedTuple):
-    """The stakes on which a study scores and draws every map."""
-
-    surveys: gpd.GeoDataFrame
-    sites: pd.DataFrame  # as from `average_surveys`
-    notes: list[str]  # they name what is left out
-
-
-def select_stakes(
+def select_sites(
     stakes: gpd.GeoDataFrame, glacier: Glacier, ice: shapely.Geometry, grid: GeoBox
-) -> Selection:
-    """Select the surveys within the years of a study, at the stakes that lie on its outline.
+) -> pd.DataFrame:
+    """Average the surveys within the years of a study, at the stakes that lie on its outline.
 
     Only some methods have vectors beyond the outline, so a stake there would favour those.
+    ``attrs["notes"]`` names what is left out.
     """
     stakes, notes = stakes.dropna(subset="speed").reset_index(drop=True), []
     surveys = _select_surveys(stakes, glacier)
@@ -52,7 +44,8 @@ def select_stakes(
     if not is_on_ice.all():
         notes.append(f"outside the outline, and in no score: {listed(sites.index[~is_on_ice])}")
     sites = sites[is_on_ice]
-    return Selection(surveys[surveys["name"].isin(sites.index)], sites, notes)
+    sites.attrs["notes"] = notes
+    return sites
 
 
 def average_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> pd.DataFrame:

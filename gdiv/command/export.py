@@ -6,8 +6,8 @@ from pathlib import Path
 import xarray as xr
 
 from gdiv.base.errors import ForeignFileError, StudyError, short_message
+from gdiv.jobs.output_folder import check_outputs, not_written
 from gdiv.maps import TARGETS
-from gdiv.study.stored.output_folder import check_outputs, not_written
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")

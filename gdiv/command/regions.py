@@ -8,6 +8,7 @@ from textwrap import shorten
 import pandas as pd
 import yaml
 
+from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.escaping import write_csv
 from gdiv.base.files import read_text
@@ -16,7 +17,9 @@ from gdiv.base.installation import environment
 from gdiv.base.safe_writing import remove_parts, replacing
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
 from gdiv.catalog.glacier import MONTH_DAY
-from gdiv.study.region.plan import (
+from gdiv.jobs.output_folder import holding
+from gdiv.jobs.replaced import Replaced
+from gdiv.region.plan import (
     MIN_AREA,
     PAGE,
     PLAN,
@@ -29,9 +32,6 @@ from gdiv.study.region.plan import (
     summarise_plan,
 )
 from gdiv.study.runner.freshness import hash_content
-from gdiv.study.stored.cluster import connect, use_cluster
-from gdiv.study.stored.output_folder import holding
-from gdiv.study.stored.replaced import Replaced
 
 #: File extensions of catalogs, which are run unchanged.
 CATALOGS = (".yaml", ".yml")
@@ -162,7 +162,7 @@ def _run_glaciers(
 ) -> None:
     # Imported here, so that other commands start fast and write no caches before a run has its own
     # home folder.
-    from gdiv.study.region.running import run_region
+    from gdiv.region.running import run_region
 
     with use_cluster(arguments.cluster):
         table = run_region(

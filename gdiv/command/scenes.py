@@ -6,11 +6,11 @@ from pathlib import Path
 
 from gdiv.base.errors import InputError
 from gdiv.command.notes import collecting_notes
+from gdiv.jobs.output_folder import holding
+from gdiv.jobs.outputs import Context, list_written, save_velocity
+from gdiv.jobs.replaced import Replaced
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
-from gdiv.study.stored.output_folder import holding
-from gdiv.study.stored.outputs import Context, list_written, save_velocity
-from gdiv.study.stored.replaced import Replaced
 
 
 def describe_folder(arguments: argparse.Namespace) -> None:

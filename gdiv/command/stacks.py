@@ -9,13 +9,32 @@ import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.errors import StudyError, counted
+from gdiv.base.escaping import key_of
 from gdiv.catalog.loading import services_of
 from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import stake_report
 from gdiv.command.notes import collecting_notes
 from gdiv.command.step_reports import show_progress
+from gdiv.jobs.by_name import (
+    describe_cube,
+    load_planned,
+    mask_planned,
+    provenance_of,
+)
+from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.jobs.output_folder import holding
+from gdiv.jobs.outputs import Context, list_written
+from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.solving import (
+    load_if_small,
+    remove_checkpoints,
+    solve_into,
+    with_images,
+    write_stack,
+)
 from gdiv.maps.field import Field
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.folder import OTHER_BAND, UNUSED_MASK, Folder
@@ -24,19 +43,6 @@ from gdiv.scenes.folder_stack import OTHER_YEAR, open_folder
 from gdiv.scenes.grid import grid_crs, with_crs
 from gdiv.scenes.listing import LEFT_OUT
 from gdiv.stack.summary import format_stack
-from gdiv.study.by_name import (
-    describe_cube,
-    load_planned,
-    mask_planned,
-    provenance_of,
-)
-from gdiv.study.glacier_plan import GlacierPlan, plan_glacier
-from gdiv.study.job import load_if_small, remove_checkpoints, solve_into, with_images, write_stack
-from gdiv.study.own_glacier import key_of
-from gdiv.study.stored.cluster import connect, use_cluster
-from gdiv.study.stored.output_folder import holding
-from gdiv.study.stored.outputs import Context, list_written
-from gdiv.study.stored.replaced import Replaced
 
 #: File with the verdict on each scene of an archive, and its columns.
 SCENES = "scenes_used.csv"

@@ -12,25 +12,25 @@ from gdiv.base.formats import FORMAT_KEY
 from gdiv.base.installation import checkout, environment
 from gdiv.base.safe_writing import locked, write_result
 from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
+from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, is_unfinished
+from gdiv.region.plan import (
+    PLAN,
+    SUMMARY,
+    TABLE,
+    list_sheets,
+)
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
 from gdiv.study.answer import state_answer
 from gdiv.study.claims import read_claims
 from gdiv.study.own_glacier import describe_glacier, key_of, write_catalog
-from gdiv.study.region.plan import (
-    PLAN,
-    SUMMARY,
-    TABLE,
-    list_sheets,
-)
 from gdiv.study.runner.execution import read_notebook
 from gdiv.study.runner.links import adapt_links
 from gdiv.study.runner.plan import format_plan, plan_run
 from gdiv.study.runner.request import Request, plan_request
 from gdiv.study.runner.run import NOTEBOOKS, run_study
 from gdiv.study.stored.cleaning import clean_run
-from gdiv.study.stored.output_folder import CHECKSUMS, check_outputs, is_unfinished
 from gdiv.study.stored.page import FRONT_PAGE
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import (

@@ -1,23 +1,17 @@
-from .comparisons import plot_mosaics as plot_mosaics, plot_stakes as plot_stakes
+from .comparisons import plot_maps as plot_maps, plot_scenes as plot_scenes
 from .drawing import draw_outline as draw_outline
 from .graphs import (
     plot_profile_in_time as plot_profile_in_time,
     plot_speed_along as plot_speed_along,
     plot_speed_in_time as plot_speed_in_time,
 )
+from .method_names import method_label as method_label
 from .method_plots import (
-    plot_learning as plot_learning,
     plot_pyramid as plot_pyramid,
     plot_raft as plot_raft,
     plot_schedule as plot_schedule,
-    plot_tiles as plot_tiles,
 )
-from .scene_plots import (
-    plot_images as plot_images,
-    plot_pair_network as plot_pair_network,
-    plot_site as plot_site,
-    plot_timeline as plot_timeline,
-)
+from .scene_plots import plot_site as plot_site, plot_timeline as plot_timeline
 from .series_plot import plot_series as plot_series
 from .speed_maps import (
     plot_speed_map as plot_speed_map,

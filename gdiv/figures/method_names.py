@@ -6,7 +6,7 @@ GREY = "#777777"
 METHODS = {
     "paper-raft": ("RAFT, paper's method", "#332288"),
     "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
-    "joint-labels": ("Labels, joint", "#999933"),
+    "untrained": ("RAFT, joint, untrained", "#999933"),
     "joint-raft": ("RAFT, joint", "#AA4499"),
     "stack": ("Stack", "#117733"),
     "zero": ("zero motion", GREY),

@@ -71,6 +71,12 @@ def render_report(contents: Contents) -> str:
     return render_page(texts, collect_map(contents.field, contents.line, context.image))
 
 
+def extend_report(page: str, lead: Html, bodies: Mapping[str, Html]) -> str:
+    """Put a lead before the verdict of a report, and further sections before its own."""
+    head, verdict, rest = page.partition(MARK.decode())
+    return head + verdict + lead + rest.replace("<main>", f"<main>{join_sections(bodies)}", 1)
+
+
 def join_sections(bodies: Mapping[str, Html]) -> Html:
     """Put each body that is not empty below its title."""
     return join(*(tag("section", tag("h2", title), body) for title, body in bodies.items() if body))

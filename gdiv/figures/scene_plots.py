@@ -1,6 +1,5 @@
-"""Figures of the input: the study site, its scenes, and their pairs."""
+"""Figures of the input: the study site, and its scenes."""
 
-from itertools import cycle
 from typing import Any
 
 import geopandas as gpd
@@ -13,7 +12,7 @@ import shapely
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from gdiv.base.errors import counted, require_installed
+from gdiv.base.errors import require_installed
 from gdiv.base.escaping import escape_figure
 from gdiv.figures import panels
 from gdiv.figures.panels import Gridded
@@ -23,12 +22,10 @@ from gdiv.figures.style import (
     GREY,
     INK,
     ORANGE,
-    PALETTE,
     TITLE,
     VERMILION,
     styled,
 )
-from gdiv.pixels.arrays import Image
 
 WHITE_PERCENTILE = 97  # percentile of the reflectance shown as white
 GAMMA = 0.75  # below 1 brightens dark rock, chosen by eye on the twin
@@ -52,9 +49,6 @@ REASON_LABELS = {
     "no data": "no data",
     "has data": "no data",
 }
-ARC_POINTS = 30
-ARC_HEIGHT = 0.7  # of the spacing of rows, for a pair that spans all dates
-FLATTER = 0.85  # factor of the height of each further set
 
 
 @styled()
@@ -167,77 +161,4 @@ def plot_timeline(scenes: pd.DataFrame) -> Figure:
         axis.xaxis.set_major_locator(mdates.DayLocator(tick_days))
         axis.xaxis.set_major_formatter(mdates.DateFormatter("%d %b"))
         axis.set_xlim(starts[year] + first, starts[year] + last)
-    return figure
-
-
-@styled()
-def plot_images(data: Gridded, **images: Image) -> Figure:
-    """Plot grey images side by side.
-
-    Parameters
-    ----------
-    data : xarray.DataArray or xarray.Dataset
-        Grid of the images.
-    **images : ndarray, shape (H, W)
-        Images. Their names, with spaces for underscores, become the titles.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One panel per image.
-    """
-    figure, axes = panels.make_panels(len(images), data, bars=0)
-    for axis, (name, image) in zip(axes, images.items(), strict=True):
-        panels.draw_image(axis, image, data, name.replace("_", " "))
-    panels.draw_scale_bar(axes[0])
-    return figure
-
-
-@styled()
-def plot_pair_network(scenes: pd.DataFrame, pairs: pd.DataFrame) -> Figure:
-    """Plot the used scenes as points and image pairs as arcs between them.
-
-    Parameters
-    ----------
-    scenes, pairs : pandas.DataFrame
-        Each with ``verdict``. Scenes have ``id``, ``date`` and ``orbit``; pairs have ``set`` (such
-        as "train"), ``reference`` and ``secondary``.
-
-    Returns
-    -------
-    matplotlib.figure.Figure
-        One row of points per relative orbit and one colour per set; dropped pairs are dotted.
-    """
-    # Sources without orbits have missing values, which cannot be sorted; use zero instead.
-    used = scenes[scenes.verdict == "use"].assign(orbit=lambda table: table.orbit.fillna(0))
-    levels = {orbit: -number for number, orbit in enumerate(sorted(used.orbit.unique()))}
-    x = mdates.date2num(used.date)
-    y = used.orbit.map(levels)
-    points = dict(zip(used.id, zip(x, y, strict=True), strict=True))
-    figure, axis = plt.subplots(
-        figsize=(FIGURE_WIDTH, 1.6 + 0.9 * len(levels)), layout="constrained"
-    )
-    sets = pairs.groupby("set", sort=False)
-    steps = np.linspace(0, 1, ARC_POINTS)
-    for number, (colour, (name, table)) in enumerate(zip(cycle(PALETTE), sets)):
-        height = ARC_HEIGHT * FLATTER**number  # so that sets with the same pairs stay visible
-        kept_line = "--" if number % 2 else "-"
-        for pair in table.itertuples():
-            line = kept_line if pair.verdict == "use" else ":"
-            start, level = points[pair.reference]
-            days = points[pair.secondary][0] - start
-            arc = level + 4 * (height / np.ptp(x) * days) * steps * (1 - steps)  # a parabola
-            axis.plot(start + steps * days, arc, color=colour, ls=line, lw=0.8, alpha=0.7)
-        count = (table.verdict == "use").sum()
-        axis.plot([], [], color=colour, ls=kept_line, label=f"{name} ({counted(count, 'pair')})")
-    if (pairs.verdict != "use").any():
-        axis.plot([], [], color=INK, lw=0.8, ls=":", label="dropped pairs")
-    axis.scatter(x, y, color=INK, s=16, zorder=3)
-    labels = [f"orbit {orbit:.0f}" if orbit else "scenes" for orbit in levels]
-    axis.set_yticks(list(levels.values()), labels)
-    axis.set_ylim(-len(levels) + 0.75, 1.05 * ARC_HEIGHT)
-    axis.spines["left"].set_visible(False)
-    axis.xaxis.set_major_locator(mdates.AutoDateLocator())
-    axis.xaxis.set_major_formatter(mdates.ConciseDateFormatter(axis.xaxis.get_major_locator()))
-    axis.legend(loc="lower left", ncols=3, bbox_to_anchor=(0, 1))
     return figure

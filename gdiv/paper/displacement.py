@@ -79,7 +79,7 @@ def match_pairs(
             "there is no pair to match; see the scene table for the scenes of each season"
         )
     images = with_scene_ids(cube).reflectance
-    shape = images.shape[1:]
+    shape = images.shape[-2:]
     wanted = np.ones(shape, bool) if within is None else np.asarray(within, bool)
     if wanted.shape != shape:
         raise ValueError(f"within has the shape {wanted.shape}, but the scenes have {shape}")
@@ -103,7 +103,7 @@ def match_pairs(
         for (name, attributes), layer in zip(LAYERS.items(), da.stack(matched, 1), strict=True)
     }
     # A lazy coordinate would not be stored with the pairs.
-    grid = images.coords.to_dataset().drop_dims("scene").compute().coords
+    grid = images.coords.to_dataset().drop_dims(images.dims[:-2]).compute().coords
     attributes = {name: cube.attrs[name] for name in INHERITED if cube.attrs.get(name)}
     attributes[STATED_CHAIN] = chain.model_dump_json()
     return xr.Dataset(layers, {**grid, **_pair_coordinates(pairs)}, attributes)
@@ -124,8 +124,10 @@ def _match_block(
     layers = np.empty((len(LAYERS), *wanted.shape), np.float32)
     if wanted[window.kept].any():
         box = _find_box(wanted)
-        reference, secondary = load_in_task(scenes[pair][:, *window.outer][:, *box])
+        reference, secondary = load_in_task(scenes[pair][..., *window.outer][..., *box])
         flow = np.asarray(solve(reference, secondary), np.float32)
+        if reference.ndim == 3:  # the first band rates the match
+            reference, secondary = reference[0], secondary[0]
         layers[:, *box] = rate_match(reference, secondary, flow)
     layers[:, ~wanted] = NO_VECTOR[:, None]
     own = layers[:, *window.kept].copy()
@@ -147,6 +149,23 @@ def _join_blocks(tasks: list[Any], windows: list[BlockWindow]) -> Any:
         top = window.inner[0].start
         rows.setdefault(top, []).append(da.from_delayed(task, shape, np.float32))
     return da.block(list(rows.values()))
+
+
+def list_matched(displacement: xr.Dataset) -> pd.DataFrame:
+    """List the pairs of a displacement, so that another method can match the same ones.
+
+    Parameters
+    ----------
+    displacement : xarray.Dataset
+        From `gdiv.label_pairs` or `gdiv.predict_pairs`.
+
+    Returns
+    -------
+    pandas.DataFrame
+        A table of pairs, as these functions take it.
+    """
+    columns = {name: each for name, each in displacement.coords.items() if each.dims == ("pair",)}
+    return pd.DataFrame({name: each.values for name, each in columns.items()})
 
 
 def _pair_coordinates(pairs: pd.DataFrame) -> dict[str, Any]:

@@ -4,12 +4,14 @@
 2. `prepare_images` filters the scenes, and removes all but the glacier.
 3. `label_pairs` matches each pair with Horn-Schunck.
 4. `average_pairs` turns the displacements of all pairs into one velocity.
+5. `average_years` does so for each year, and averages the years.
 """
 
 import numpy as np
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import with_scene_ids
 from gdiv.catalog import Chain
 from gdiv.paper.displacement import match_pairs
@@ -56,7 +58,8 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
     Parameters
     ----------
     cube : xarray.Dataset
-        ``reflectance`` with dimensions ``(scene, y, x)``, from `gdiv.load_cube`.
+        ``reflectance`` with dimensions ``(scene, y, x)``, from `gdiv.load_cube`. For a network of
+        several channels, ``(scene, band, y, x)``.
     ice : ndarray of bool, shape (H, W)
         True on the glacier.
     chain : gdiv.catalog.Chain
@@ -73,9 +76,11 @@ def prepare_images(cube: xr.Dataset, ice: Mask, chain: Chain) -> xr.Dataset:
         combine = np.add if chain.filter == "sobel" else np.hypot
 
         def sobel(block: Image) -> Image:
-            return np.stack([combine(*sobel_gradient(image)) for image in block])
+            each = block.reshape(-1, *block.shape[-2:])
+            return np.reshape([combine(*sobel_gradient(image)) for image in each], block.shape)
 
-        filtered = images.data.map_overlap(sobel, (0, 1, 1), "none", meta=images.data._meta)
+        rim = {images.ndim - 2: 1, images.ndim - 1: 1}
+        filtered = images.data.map_overlap(sobel, rim, "none", meta=images.data._meta)
         images = images.copy(data=filtered)
     if chain.mask != "after":
         outside = np.float32(0 if chain.mask == "zeros" else np.nan)
@@ -118,7 +123,7 @@ def average_pairs(displacement: xr.Dataset) -> xr.Dataset:
     Parameters
     ----------
     displacement : xarray.Dataset
-        From `label_pairs` or `gdiv.raft.pair_maps.predict_pairs`.
+        From `label_pairs` or `gdiv.predict_pairs`.
 
     Returns
     -------
@@ -150,6 +155,32 @@ def average_pairs(displacement: xr.Dataset) -> xr.Dataset:
         first_date=_mean_date(displacement.reference_date),
         last_date=_mean_date(displacement.secondary_date),
         longest_years=float(displacement.years.max()),
+    )
+
+
+def average_years(displacement: xr.Dataset) -> xr.Dataset:
+    """Average the pairs of each year, and then the years with equal weights, lazily.
+
+    Parameters
+    ----------
+    displacement : xarray.Dataset
+        From `label_pairs` or `gdiv.predict_pairs`.
+
+    Returns
+    -------
+    xarray.Dataset
+        As from `average_pairs`, without ``count``. The dates are those of the first and the last
+        year.
+    """
+    ends = pd.DatetimeIndex(displacement.secondary_date.values)
+    numbers = np.round((ends - ends.min()).days / DAYS_PER_YEAR)  # also for southern summers
+    years = [average_pairs(displacement.isel(pair=numbers == n)) for n in np.unique(numbers)]
+    first = years[0].drop_vars("count")
+    components = [each[["vx", "vy"]].reset_coords(drop=True) for each in years]
+    mean = xr.concat(components, "year").mean("year")
+    layers = {"vx": mean.vx.data, "vy": mean.vy.data, "v": np.hypot(mean.vx.data, mean.vy.data)}
+    return first.copy(data=layers).assign_attrs(
+        last_date=years[-1].attrs["last_date"], longest_years=float(displacement.years.max())
     )
 
 

@@ -16,7 +16,7 @@ from gdiv.catalog import Chain
 from gdiv.catalog.retired import read_stored_chain
 from gdiv.paper import average_pairs, prepare_images, screen_pairs
 from gdiv.paper.displacement import MIN_SIDE, match_pairs
-from gdiv.pixels.arrays import Flow, Image
+from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.paper_network import Raft
@@ -30,6 +30,8 @@ from gdiv.stack.screening import ScreenedCube
 
 #: Side of the paper's tiles, pixels.
 TILE = 256
+#: Least side of the tiles that are mapped; smaller ones are mostly halo.
+MIN_TILE = 128
 #: Pairs that are screened and matched at most; the paper's profiles have 12 to 170.
 MAX_PAIRS = 60
 #: A clear scene has data on this share of the ice that the best scene shows.
@@ -140,6 +142,7 @@ def predict_pairs(
     chain: Chain,
     network: Raft,
     tile: int = TILE,
+    within: Mask | None = None,
 ) -> xr.Dataset:
     """Match every pair with a network, lazily.
 
@@ -152,6 +155,8 @@ def predict_pairs(
     tile : int, optional
         Side of its training tiles, in pixels. A network that normalises its features over the
         whole input, as the preset ``paper`` does, is given tiles of this size.
+    within : ndarray of bool, shape (H, W), optional
+        Match only these pixels; the others get no vector.
 
     Returns
     -------
@@ -159,8 +164,8 @@ def predict_pairs(
         As from `gdiv.paper.label_pairs`.
     """
     check_runnable(network)
-    predict = partial(_predict, network, tile if network.config.norm else None)
-    return match_pairs(images, pairs, chain, predict).assign_attrs(matcher="paper-raft")
+    predict = partial(_predict, network, max(tile, MIN_TILE) if network.config.norm else None)
+    return match_pairs(images, pairs, chain, predict, within).assign_attrs(matcher="paper-raft")
 
 
 def _predict(network: Raft, tile: int | None, reference: Image, secondary: Image) -> Flow:

@@ -6,7 +6,6 @@ Batches have the form that `gdiv.raft.training` describes.
 
 import warnings
 from collections.abc import Sequence
-from copy import copy
 from functools import cache
 from typing import Any, TypeAlias
 
@@ -17,7 +16,7 @@ import xarray as xr
 from torch.utils.data import default_collate
 
 from gdiv.base.formats import STATED_CHAIN, with_scene_ids
-from gdiv.catalog import Profile
+from gdiv.catalog import Chain
 from gdiv.pixels.arrays import Flow, Image, Layers, Mask
 from gdiv.raft.pair_tiles import SETS, Tile, largest_tile_size, list_tiles
 
@@ -33,7 +32,7 @@ Sample: TypeAlias = tuple[Image, Flow]
 
 
 def cut_tiles(
-    images: xr.Dataset, labels: xr.Dataset, ice: Mask, profile: Profile
+    images: xr.Dataset, labels: xr.Dataset, ice: Mask, chain: Chain, tile: int, seed: int = 0
 ) -> dict[str, "Samples"]:
     """Cut overlapping tiles, and divide them into training, validation and test.
 
@@ -43,9 +42,10 @@ def cut_tiles(
         From `gdiv.paper.prepare_images` and `gdiv.paper.label_pairs`.
     ice : ndarray of bool, shape (H, W)
         True on the glacier. A small glacier gets smaller tiles.
-    profile : gdiv.catalog.Profile
-        Settings; ``tile``, ``seed``, and ``split``, ``mask``, ``rotations`` and ``shifts`` of its
-        chain apply.
+    chain : gdiv.catalog.Chain
+        Settings; ``split``, ``mask``, ``rotations`` and ``shifts`` apply.
+    tile, seed : int
+        Side of a tile in pixels, and seed of the split and of the training's samples.
 
     Returns
     -------
@@ -53,27 +53,26 @@ def cut_tiles(
         ``"train"``, ``"validation"`` and ``"test"``. Training draws tiles in proportion to their
         reliable motion. The others have labels only on ice, and 16 pixels of images around them.
     """
-    chain = profile.chain
     position = {str(name): index for index, name in enumerate(with_scene_ids(images).scene.values)}
     names = zip(labels.reference.values.tolist(), labels.secondary.values.tolist(), strict=True)
     scenes = [(position[reference], position[secondary]) for reference, secondary in names]
     split = chain.split
     try:
-        size = largest_tile_size(scenes, ice, profile.tile, split)
+        size = largest_tile_size(scenes, ice, tile, split)
     except ValueError:
-        split, size = "random", largest_tile_size(scenes, ice, profile.tile, "random")
+        split, size = "random", largest_tile_size(scenes, ice, tile, "random")
         warnings.warn(
             f"the ice or the scenes do not suffice for the split {chain.split}, so "
             "the tiles are divided at random; those of the test then show ice that was learned",
             stacklevel=2,
         )
-    tiles = list_tiles(scenes, ice, size, split, profile.seed)
-    tiles = [tile for tile in tiles if chain.rotations or not tile.turns]
-    train, *held_out = ([tile for tile in tiles if tile.set == name] for name in SETS)
+    tiles = list_tiles(scenes, ice, size, split, seed)
+    tiles = [each for each in tiles if chain.rotations or not each.turns]
+    train, *held_out = ([each for each in tiles if each.set == name] for name in SETS)
 
     pixels, flows = images.reflectance.values, _with_shifts(labels)
     reliable = labels.quality.values >= MIN_RELIABLE
-    arguments = pixels, scenes, flows, train, size, profile.seed
+    arguments = pixels, scenes, flows, train, size, seed
     moving = MovingSamples(
         *arguments, reliable=reliable, mirror=chain.rotations, shifts=chain.shifts
     )
@@ -84,16 +83,6 @@ def cut_tiles(
     on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))
     others = (Samples(pixels, scenes, on_ice, part, size, margin=MARGIN) for part in held_out)
     return dict(zip(SETS, [moving, *others], strict=True))
-
-
-def true_tiles(samples: "Samples", motion: xr.Dataset | None) -> "Samples | None":
-    """Replace the labels of tiles by the true motion of a twin, if there is one."""
-    if motion is None:
-        return None
-    exact = copy(samples)
-    exact.labels = torch.from_numpy(_with_shifts(motion))
-    exact.labels[samples.labels.isnan()] = torch.nan
-    return exact
 
 
 def _with_shifts(displacement: xr.Dataset) -> Layers:

@@ -200,8 +200,10 @@ def local_unit_features(features: torch.Tensor) -> torch.Tensor:
     return F.normalize(features.float() - mean, dim=1)
 
 
-def new_network(preset: str, seed: int = 0, refinements: int | None = None) -> Raft:
-    """Make a network with random weights.
+def new_network(
+    preset: str = "narrow", seed: int = 0, refinements: int | None = None, bands: int = 1
+) -> Raft:
+    """Make the paper's RAFT with random weights.
 
     Parameters
     ----------
@@ -211,6 +213,8 @@ def new_network(preset: str, seed: int = 0, refinements: int | None = None) -> R
         Seed of the weights; other random numbers are not affected.
     refinements : int, optional
         Updates of the flow; by default those of the preset.
+    bands : int, optional
+        Bands of each image that it reads.
 
     Returns
     -------
@@ -220,7 +224,7 @@ def new_network(preset: str, seed: int = 0, refinements: int | None = None) -> R
     sizes = PRESETS[preset]
     with torch.random.fork_rng(devices=[]):
         torch.default_generator.manual_seed(seed)
-        network = Raft(replace(sizes, iterations=refinements or sizes.iterations))
+        network = Raft(replace(sizes, iterations=refinements or sizes.iterations, channels=bands))
     if preset == "narrow":  # the paper's network trains long enough without this
         _pass_on_slopes(network)
     return network

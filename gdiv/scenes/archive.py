@@ -6,6 +6,7 @@ A failed request ends the search. Only an empty reply may lead to another collec
 import json
 import warnings
 from collections import Counter
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import date
 from pathlib import Path
@@ -41,7 +42,7 @@ from gdiv.scenes.stac_items import (
 )
 
 if TYPE_CHECKING:
-    from pystac_client import Client
+    from pystac_client import Client, ItemSearch
 
 #: Items per page of a response.
 PAGE_SIZE = 100
@@ -58,7 +59,12 @@ class NoScenesError(SceneError):
     """A source has replied, but has too few scenes; another one may have more."""
 
 
-def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[Item]:
+def find_items(
+    source: Source,
+    glacier: Glacier,
+    years: list[int],
+    searches: "Mapping[int, ItemSearch] | None" = None,
+) -> list[Item]:
     """Find the items of a source over a glacier in given seasons.
 
     Parameters
@@ -69,6 +75,9 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[Item]
         Glacier whose box and season are searched.
     years : list of int
         Season years.
+    searches : mapping of int to pystac_client.ItemSearch, optional
+        Your own search for each year, from the client of `gdiv.open_archive`. By default, the
+        whole box and season are searched.
 
     Returns
     -------
@@ -84,7 +93,7 @@ def find_items(source: Source, glacier: Glacier, years: list[int]) -> list[Item]
     location = redacted(str(source.path or source.url))
     try:
         search = _search_file if source.kind == "file" else _search_service
-        items = search(source, glacier, years)
+        items = search(source, glacier, years, searches or {})
     except (FixableError, MemoryError):
         raise
     except Exception as error:  # a file or a service may hold anything
@@ -136,7 +145,9 @@ def _season_of(item: Item, glacier: Glacier) -> int | None:
     return glacier.season.year_of(day) if (day := _day_of(item)) else None
 
 
-def _search_file(source: Source, glacier: Glacier, years: list[int]) -> list[Item]:
+def _search_file(
+    source: Source, glacier: Glacier, years: list[int], searches: "Mapping[int, ItemSearch]"
+) -> list[Item]:
     area = box_polygon(glacier.bbox)
     # An item without a box is kept, so that it is listed with a reason.
     items = [
@@ -144,30 +155,35 @@ def _search_file(source: Source, glacier: Glacier, years: list[int]) -> list[Ite
         for item in read_collection(Path(str(source.path)))
         if (box := read_box(item)) is None or box_polygon(box).intersection(area).area > 0
     ]
+    for year, search in searches.items():
+        found = set(map(read_id, search.items_as_dicts()))
+        items = [i for i in items if _season_of(i, glacier) != year or read_id(i) in found]
     count = sum(_season_of(item, glacier) in years for item in items)
     check_limit("scenes", count, f"{source.path} over {glacier.label}")
     return items
 
 
-def _search_service(source: Source, glacier: Glacier, years: list[int]) -> list[Item]:
+def _search_service(
+    source: Source, glacier: Glacier, years: list[int], searches: "Mapping[int, ItemSearch]"
+) -> list[Item]:
     client = open_service(str(source.url))
     items: dict[str, Item] = {}
     for year in years:
-        season = _search_season(client, source.collection, glacier, year)
+        first, last = glacier.season.dates(year)
+        query: dict[str, Any] = {"bbox": glacier.bbox, "datetime": f"{first}/{last}"}
+        if year in searches:  # the other collection must meet the same conditions
+            query = searches[year].get_parameters()
+        query = {"collections": [source.collection], "limit": PAGE_SIZE} | query
+        season = _read_pages(searches.get(year) or client.search(**query), glacier)
         if source.fill_from:
-            season |= _fill_season(client, source.fill_from, glacier, year, season)
+            others = client.search(**query | {"collections": [source.fill_from]})
+            season |= _fill_season(others, source.fill_from, glacier, year, season)
         items |= season
         check_limit("scenes", len(items), f"the search over {glacier.label}")
     return list(items.values())
 
 
-def _search_season(
-    client: "Client", collection: str, glacier: Glacier, year: int
-) -> dict[str, Item]:
-    first, last = glacier.season.dates(year)
-    search = client.search(
-        collections=[collection], bbox=glacier.bbox, datetime=f"{first}/{last}", limit=PAGE_SIZE
-    )
+def _read_pages(search: "ItemSearch", glacier: Glacier) -> dict[str, Item]:
     items: dict[str, Item] = {}
     is_stalled = False
     for page in search.pages_as_dicts():
@@ -183,13 +199,13 @@ def _search_season(
 
 
 def _fill_season(
-    client: "Client", collection: str, glacier: Glacier, year: int, items: dict[str, Item]
+    search: "ItemSearch", collection: str, glacier: Glacier, year: int, items: dict[str, Item]
 ) -> dict[str, Item]:
     """Marked items of another collection, for a season that lacks most of its days."""
     from pystac_client.exceptions import APIError
 
     try:
-        others = _search_season(client, collection, glacier, year)
+        others = _read_pages(search, glacier)
     except APIError as error:
         if getattr(error, "status_code", None) != 404:  # a copy may lack this collection
             raise
@@ -277,26 +293,25 @@ def open_service(url: str) -> "Client":
         raise _unreachable(url, error) from None
 
 
-def open_client(source: Source, items: list[Item]) -> "Client":
-    """Open the STAC API of a source; for a file or a twin, search its items in this process.
+def open_archive(source: Source) -> "Client":
+    """Open the STAC API of a source; for a file, search its items in this process.
 
     Parameters
     ----------
     source : gdiv.catalog.Source
         Source of the scenes.
-    items : list of dict
-        Items of a source without a service, from `gdiv.find_items`.
 
     Returns
     -------
     pystac_client.Client
-        Client. Offline, its search applies only ``bbox`` and ``datetime``.
+        Client, which repeats requests that fail. Offline, only ``bbox`` and ``datetime`` apply.
     """
     if source.kind == "stac":
         return open_service(str(source.url))
     from pystac_client import Client, ConformanceClasses  # slow to import, as in `open_service`
     from pystac_client.stac_api_io import StacApiIO
 
+    items = read_collection(Path(str(source.path)))
     link = {"rel": "search", "href": OFFLINE, "type": "application/geo+json", "method": "POST"}
     landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
     page = landing | {"links": [link], "conformsTo": [ConformanceClasses.ITEM_SEARCH.valid_uri]}

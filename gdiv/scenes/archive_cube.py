@@ -11,7 +11,7 @@ from gdiv.catalog import Source
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.by_place import find_corner
 from gdiv.scenes.choose import list_tiles
-from gdiv.scenes.clouds import BARE, SNOW, UNKNOWN, WATER, read_views
+from gdiv.scenes.clouds import BARE, SNOW, UNKNOWN, WATER, hide_clouds, read_views
 from gdiv.scenes.cube import has_stated_offset, open_files
 from gdiv.scenes.fetch import Lattice, make_lattice
 from gdiv.scenes.item_tables import list_files
@@ -19,7 +19,9 @@ from gdiv.scenes.sensors import FURTHER_BANDS, parse_baseline
 from gdiv.scenes.stac_items import Item, is_synthetic, read_id
 
 
-def load_cube(items: list[Item], scenes: pd.DataFrame, source: Source, grid: GeoBox) -> xr.Dataset:
+def load_cube(
+    items: list[Item], scenes: pd.DataFrame, source: Source, grid: GeoBox, near: Mask | None = None
+) -> xr.Dataset:
     """Load the usable scenes as a lazy cube; no pixel is read until it is computed or saved.
 
     Parameters
@@ -32,6 +34,8 @@ def load_cube(items: list[Item], scenes: pd.DataFrame, source: Source, grid: Geo
         Archive of the scenes.
     grid : odc.geo.geobox.GeoBox
         Grid of the study.
+    near : ndarray of bool, shape (H, W), optional
+        Read only the surroundings of these pixels, such as the ice; the others are NaN.
 
     Returns
     -------
@@ -44,17 +48,33 @@ def load_cube(items: list[Item], scenes: pd.DataFrame, source: Source, grid: Geo
         are pixel centres; ``map_scale``, for real scenes, is the scale of the projection.
     """
     used = scenes[scenes.verdict == "use"]
-    return select_clear(load_bands(items, used, source, grid, [source.image]))
+    files = find_files(items, used, source)
+    lattice = divide_grid(items, files, source, grid, near)
+    return select_clear(open_scenes(items, files, used, [source.image], source, lattice))
 
 
-def load_bands(
-    items: list[Item], scenes: pd.DataFrame, source: Source, grid: GeoBox, bands: Sequence[str]
+def load_stack(
+    items: list[Item], scenes: pd.DataFrame, source: Source, grid: GeoBox, near: Mask | None = None
 ) -> xr.Dataset:
-    """Open some assets of some scenes with their clouds; if one is missing, the matched band."""
-    files = find_files(items, scenes, source)
-    if not set(bands) <= set(files.band):
-        bands = [source.image]
-    return open_scenes(items, files, scenes, bands, source, divide_grid(items, files, source, grid))
+    """Load every scene that shows some ice as a lazy cube, in up to three bands.
+
+    Parameters
+    ----------
+    items, scenes, source, grid, near : object
+        As in `gdiv.load_cube`. Scenes that are too cloudy for single pairs are loaded too.
+
+    Returns
+    -------
+    xarray.Dataset
+        For `gdiv.velocity_from_stack`: ``reflectance`` (scene, band, y, x), NaN under cloud, with
+        ``time`` and ``orbit``. If the source has a classification, that is read now, and the cube
+        marks ``water``.
+    """
+    useful = scenes.dropna(subset="offset")
+    files = find_files(items, useful, source)
+    lattice = divide_grid(items, files, source, grid, near)
+    cube = open_scenes(items, files, useful, choose_bands(files, source), source, lattice)
+    return hide_clouds(cube.drop_vars("offset"))
 
 
 def find_files(items: list[Item], scenes: pd.DataFrame, source: Source) -> pd.DataFrame:

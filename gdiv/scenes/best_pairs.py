@@ -11,6 +11,7 @@ import pandas as pd
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import LimitError
 from gdiv.catalog import Glacier
+from gdiv.scenes.clearest import require_enough
 from gdiv.scenes.pairs import choose_pairs, describe_pair, label_sets
 
 #: Sets without which the paper's recipe cannot run, and their use.
@@ -37,6 +38,11 @@ def admit_best(scenes: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
     -------
     pandas.DataFrame
         The table; the ``reason`` of an admitted scene keeps its fault.
+
+    Raises
+    ------
+    SceneError
+        If fewer than two scenes can be read; the message lists the reasons.
     """
     if _list_sets(scenes, glacier):
         return scenes
@@ -44,10 +50,13 @@ def admit_best(scenes: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
     best = _choose_loosely(readable, glacier)
     is_named = scenes.id.isin([*best.get("reference", []), *best.get("secondary", [])])
     admitted = is_named & (scenes.verdict != "use") & scenes.index.isin(readable.index)
-    return scenes.assign(
+    scenes = scenes.assign(
         verdict=scenes.verdict.mask(admitted, "use"),
         reason=scenes.reason.mask(admitted, "used for lack of a better scene: " + scenes.reason),
     )
+    if (scenes.verdict == "use").sum() < 2:
+        require_enough(scenes, glacier, glacier.years.required)
+    return scenes
 
 
 def choose_best_sets(

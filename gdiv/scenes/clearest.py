@@ -37,6 +37,9 @@ MIN_CLEAR, MAX_SNOW = 0.7, 0.5
 #: Pairs that each season pair keeps, however poor; registration without stable ground needs two.
 MIN_PAIRS = 2
 
+#: Pairs of scenes days apart that a season keeps if its scenes are limited.
+CLOSE_PAIRS = 2
+
 #: Scenes from which they are compared; of two that differ, either may be the obscured one.
 MIN_COMPARED = 3
 
@@ -71,6 +74,9 @@ def judge_scenes(
     grid: GeoBox,
     glacier_mask: Mask,
     beside_mask: Mask,
+    *,
+    for_stack: bool = False,
+    max_scenes: int | None = None,
 ) -> pd.DataFrame:
     """Choose the scenes of a study, and among them the clear ones that the paper's recipe uses.
 
@@ -89,6 +95,12 @@ def judge_scenes(
         Grid of the study.
     glacier_mask, beside_mask : ndarray of bool, shape (H, W)
         Glacier and ground beside it, on `grid`.
+    for_stack : bool, optional
+        Read every band of `gdiv.load_stack`, but only near the ice. By default, the matched band
+        is read on the whole grid.
+    max_scenes : int, optional
+        Largest number of scenes of a season. Some that are only days apart are among them, since
+        only these show the fastest ice. By default 30 of a service, and all of a file.
 
     Returns
     -------
@@ -104,9 +116,11 @@ def judge_scenes(
     SceneError
         If a request fails; the next call resumes.
     """
-    scenes = ArchiveStack(items, source, glacier, grid, glacier_mask, np.ones(grid.shape, bool))
-    scenes.screen(most_scenes_of(source), ground=beside_mask)
-    scenes.fetch(scenes.bands[:1])
+    wanted = None if for_stack else np.ones(grid.shape, bool)
+    scenes = ArchiveStack(items, source, glacier, grid, glacier_mask, wanted)
+    close_pairs = CLOSE_PAIRS if max_scenes else 0
+    scenes.screen(max_scenes or most_scenes_of(source), close_pairs, beside_mask)
+    scenes.fetch(() if for_stack else scenes.bands[:1])
 
     table = scenes.table
     table["clear"] = table.clear.clip(upper=1 - table.no_data)  # a mask may classify a gap

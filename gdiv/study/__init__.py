@@ -1,1 +1,1 @@
-"""A run of the study: its facts, results and claims, and the execution of its notebooks."""
+"""What the notebooks stand on: a folder of results with one rule, and a loop over papermill."""

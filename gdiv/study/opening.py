@@ -1,41 +1,62 @@
-"""Open a study: resolve its glacier, profile and source, and prepare its folder."""
+"""Open a study: resolve its glacier, its profile, its source and its folder."""
 
+import os
+import re
+import sys
 from pathlib import Path
+from typing import Any
 
-from gdiv.base.errors import redacted
-from gdiv.base.files import read_record
-from gdiv.base.home import expanding_home
-from gdiv.catalog import CatalogError, Glacier, Profile, Source, load_catalog
-from gdiv.scenes.item_files import adapt_to_items
-from gdiv.scenes.spelling import are_spelt_alike
-from gdiv.study.settings import with_pairing
-from gdiv.study.stored.cluster import connect
-from gdiv.study.stored.contents import hash_with_parts
-from gdiv.study.stored.run_record import DESCRIPTION, ITEMS, with_stored_crs
-from gdiv.study.stored.workspace import default_workspace, prepare, split_source
-from gdiv.study.study import Study
+from tqdm import tqdm
 
-#: Extent of the paper's recipe outside the catalog, in profiles for a CPU. It is a comparison.
-BRIEF = {"train_steps": 200, "max_pairs": 4}
+from gdiv.base.cluster import connect
+from gdiv.base.errors import StudyError, not_writable
+from gdiv.base.escaping import escape_file_name
+from gdiv.base.files import hash_parts, read_record, relative
+from gdiv.base.home import expand_home, expanding_home
+from gdiv.base.installation import shipped_path
+from gdiv.base.safe_writing import write_json
+from gdiv.catalog import CatalogError, Glacier, Source, load_catalog, own_catalog
+from gdiv.jobs.replaced import Replaced
+from gdiv.scenes.grid import study_grid
+from gdiv.scenes.sources import default_source, resolve_source, split_source
+from gdiv.study import earlier, naming
+from gdiv.study.parameters import join_words
+from gdiv.study.records import DESCRIPTION, Folder
+from gdiv.study.site import Site
+from gdiv.study.study import FIRST, RUNNER, Study, locking, read_runner
+
+#: File with the arguments that open the study of a folder.
+ARGUMENTS = "study.json"
+#: The workspace as seen from its executed notebooks, so that they also run in JupyterLab.
+OWN_RUN = ".."
+#: Folder of the rendered scenes.
+TWIN = "twin"
 
 
 @expanding_home
 def open_study(
-    glacier: str, profile: str = "demo", source: str = "", workspace: str | Path = ""
+    glacier: str,
+    profile: str = "demo",
+    source: str = "",
+    workspace: str | Path = "",
+    notebook: str = "",
 ) -> Study:
-    """Open a study.
+    """Open a study, to read and save its results.
 
     Parameters
     ----------
     glacier : str
-        Key of a glacier in the catalog, or any other glacier as `gdiv.run_study` was given it.
+        Key of a glacier in the catalog, or any other glacier as `gdiv.begin_study` was given it.
     profile : str, optional
         Key of a profile: ``"smoke"``, ``"demo"``, ``"full"`` or ``"paper"``.
     source : str, optional
         Key of a source, an ItemCollection file or the URL of a STAC API; that of the glacier
         if empty. With KEY@FILE or KEY@URL, assets are named as in the source KEY of the catalog.
     workspace : path, optional
-        Folder of the run; ``runs/GLACIER-PROFILE`` if empty.
+        Folder of the run; ``runs/GLACIER-PROFILE`` below the current folder if empty.
+    notebook : str, optional
+        Number of the notebook that calls. A result that is out of date stops a notebook, whereas
+        any other program gets a warning.
 
     Returns
     -------
@@ -58,58 +79,125 @@ def open_study(
     >>> study.subject
     'synthetic valley glacier'
     """
-    folder = Path(workspace) if workspace else default_workspace(glacier, profile, source)
-    if glacier in load_catalog().glaciers:
-        entry, chosen, resolved = resolve_study(glacier, profile, source)
-    else:
-        entry, chosen, resolved = _resolve_named(glacier, profile, folder)
-    if resolved.kind == "twin":
-        _check_twin(glacier, entry)
+    glacier, source = read_glacier(glacier), join_words(source)
+    chosen = load_catalog().pick("profiles", profile)
+    folder = choose_folder(glacier, profile, source, workspace, notebook)
+    site = find_site(glacier, source, folder)
+    is_named = glacier not in load_catalog().glaciers
     connect()
-    prepare(folder)
-    entry = with_stored_crs(entry, folder)
-    return Study(glacier, profile, source, folder, entry, chosen, resolved)
+    study = Study(site, naming.shorten_profile(chosen) if is_named else chosen, profile, notebook)
+    study.max_scenes = naming.SCENES if is_named else None
+    study.limit_threads()
+    return study
 
 
-def for_named_glacier(profile: Profile) -> Profile:
-    """Shorten the paper's recipe, if the profile is one for a CPU."""
-    if not profile.brief_by_name:
-        return profile
-    changes = {key: min(getattr(profile, key) or most, most) for key, most in BRIEF.items()}
-    changes["joint_steps"] = profile.steps_of_joint
-    return profile.model_copy(update=changes)
+@expanding_home
+def begin_study(
+    glacier: str,
+    profile: str = "demo",
+    source: str = "",
+    workspace: str | Path = "",
+    years: Any = "",
+    season: Any = "",
+) -> Study:
+    """Open a study for its first notebook, and list the files that it uses. No scene is downloaded.
+
+    A glacier outside the catalog is looked up, and its choices and costs are printed. The scenes of
+    a synthetic glacier are rendered. Results of an earlier release move to ``replaced``.
+
+    Parameters
+    ----------
+    glacier : str
+        Key of the catalog, or a name, an identifier, a position or an outline, as for
+        `gdiv.find_glacier`.
+    profile, source, workspace : str
+        As for `gdiv.open_study`.
+    years, season : str or sequence, optional
+        For a glacier outside the catalog: its first and last season, such as ``"2019 2023"``, and
+        the first and last day of each, such as ``"07-15 09-30"``.
+
+    Returns
+    -------
+    Study
+        As from `gdiv.open_study`.
+    """
+    request = naming.Request(read_glacier(glacier), *map(join_words, (source, years, season)))
+    folder = choose_folder(request.glacier, profile, request.source, workspace, FIRST)
+    prepare_folder(folder)
+    runner = read_runner()
+    with locking(folder):
+        settle(request, profile, Folder(Replaced(folder, runner.overwrite, runner.place)))
+    study = open_study(request.glacier, profile, request.source, folder, FIRST)
+    if study.site.is_twin:
+        render_scenes(study)
+    print(study, *study.site.describe_files(), sep="\n")
+    return study
 
 
-def hash_outline(glacier: str) -> str:
-    """Hash a glacier that is given as a file; empty for a name, or if the file is not found."""
-    return hash_with_parts(Path(glacier)) if Path(glacier).suffix else ""
-
-
-def is_same_glacier(glacier: str, request: dict[str, str]) -> bool:
-    """Recognise the glacier of a download, also in another spelling or as a file that has moved."""
-    before = request.get("glacier", "")
-    if request.get("outline"):
-        return Path(glacier).resolve() == Path(before).resolve() or (
-            hash_outline(glacier) == request["outline"]
+def read_glacier(glacier: Any) -> str:
+    """Read the parameter ``glacier``, which may be a position as a list of numbers."""
+    text = str(expand_home(join_words(glacier, ",")))
+    if not text.strip():
+        raise StudyError(
+            "the parameter glacier is empty; give a name, an outline, or a key such as synthetic"
         )
-    return bool(before) and are_spelt_alike(glacier, before)
+    return text
 
 
-def _resolve_named(glacier: str, profile: str, folder: Path) -> tuple[Glacier, Profile, Source]:
-    """Read the entries that a run has made for a glacier outside the catalog."""
+def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
+    """Make a locked folder that of a request, after checking that its study can begin."""
+    chosen = load_catalog().pick("profiles", profile)
+    if request.glacier not in load_catalog().glaciers:
+        naming.describe_by_name(request, chosen, folder)
+    elif request.years or request.season:
+        raise StudyError(
+            f"{request.glacier} has its years and its season in the catalog; change them there, "
+            "or give the glacier by its name, its RGI identifier or its outline"
+        )
+    site = find_site(request.glacier, request.source, folder.path)
+    if not site.is_twin:  # which draws its own
+        site.require_outline()
+    site.read_stakes()  # a fault in the user's table must not wait for the last notebook
+
+    if outputs := earlier.list_earlier(folder.path):
+        folder.set_aside([*outputs, *earlier.BOOKKEEPING])
+        print(f"the results of an earlier release are kept in {folder.replaced.place}")
+    catalog = own_catalog()
+    arguments = {
+        "glacier": Path(request.glacier).name,
+        "profile": profile,
+        "source": naming.from_folder(request.source, folder.path),
+        "catalog": relative(catalog, folder.path) if catalog else "",
+    }
+    write_json(folder.path / ARGUMENTS, arguments)
+    return site
+
+
+def find_site(glacier: str, source: str, folder: Path) -> Site:
+    """Resolve a key of the catalog, or read the description of another glacier from its folder."""
+    catalog = load_catalog()
+    if glacier in catalog.glaciers:
+        entry = catalog.glaciers[glacier]
+        archive = resolve_source(source or default_source(entry))
+        if archive.kind == "twin":
+            _check_twin(glacier, entry)
+            return Site(glacier, entry, archive, folder, folder / TWIN)
+        beside = Path(archive.path).parent if archive.path else folder
+        return Site(glacier, entry, archive, folder, beside)
+
     description = read_record(folder / DESCRIPTION)
-    if not is_same_glacier(glacier, description.get("request", {})):
+    if not naming.is_same_glacier(glacier, description):
         try:
-            load_catalog().pick("glaciers", glacier)
+            catalog.pick("glaciers", glacier)
         except CatalogError as error:
             raise CatalogError(f"{error} For any other glacier, run notebook 01 first.") from None
-    chosen = for_named_glacier(load_catalog().pick("profiles", profile))
-    entry = with_pairing(Glacier.model_validate(description["glacier"]), glacier, chosen)
-    return (
-        entry,
-        chosen,
-        Source.model_validate(description["source"] | {"path": str(folder / ITEMS)}),
-    )
+    if "archive" in description:
+        archive = resolve_source(source or naming.to_folder(description["archive"], folder))
+    else:  # an earlier release has copied the scenes
+        copied = {"path": str(folder / naming.BESIDE / "items.json")}
+        archive = Source.model_validate(description["source"] | copied)
+    entry = Glacier.model_validate(description["glacier"])
+    return Site(glacier, entry, archive, folder, folder / naming.BESIDE)
 
 
 def _check_twin(glacier: str, entry: Glacier) -> None:
@@ -130,71 +218,81 @@ def _check_twin(glacier: str, entry: Glacier) -> None:
         )
 
 
-def resolve_study(glacier: str, profile: str, source: str) -> tuple[Glacier, Profile, Source]:
-    """Resolve the arguments of `open_study` to entries of the catalog.
+def render_scenes(study: Study) -> None:
+    """Render the scenes of a twin, unless its folder has them undamaged; a killed call resumes."""
+    from gdiv.twin.scenes import is_rendered, render_twin  # loads a compiler
 
-    The glacier gets the pairing rule of the profile, if that has one. Relative paths refer to the
-    current folder, as in a shell.
-    """
-    entry = load_catalog().pick("glaciers", glacier)
-    chosen = load_catalog().pick("profiles", profile)
-    entry = with_pairing(entry, glacier, chosen)
-    return entry, chosen, resolve_source(source or default_source(entry))
+    glacier, usable, seed = study.glacier, study.setting("usable_scenes"), study.setting("seed")
+    grid = study_grid(glacier.bbox, glacier.crs)
+    is_current = is_rendered(glacier, grid, usable, study.site.beside, seed)
+    if is_current and not study.results.find_damage(TWIN):
+        study.results.note(TWIN, study.make_record(TWIN))
+        return
+    with (
+        study.writing(TWIN, resume=True) as draft,
+        tqdm(desc="rendering the twin", unit="scene", file=sys.stdout) as bar,
+    ):
 
+        def advance(done: int, total: int) -> None:
+            bar.total = total
+            bar.update(done - bar.n)
 
-def default_source(glacier: Glacier) -> str:
-    """Name the source of a glacier of the catalog: its own, or the first archive with its years."""
-    if glacier.source:
-        return glacier.source
-    catalog, first = load_catalog(), glacier.years.seasons[0]
-    for key in catalog.services.scenes or []:
-        source = resolve_source(key)
-        if source.kind != "twin" and (source.first_year or first) <= first:
-            return key
-    raise CatalogError(
-        f"no archive in services.scenes of the catalog holds {first}, the first season of "
-        f"{glacier.label}; name one with --source"
-    )
+        render_twin(glacier, grid, usable, draft, seed, advance)
 
 
-def resolve_source(name: str) -> Source:
-    """Resolve the argument `source` of `open_study`.
+def choose_folder(
+    glacier: str, profile: str, source: str, workspace: str | Path, notebook: str = ""
+) -> Path:
+    """Choose the folder of a run. Another glacier in an executed notebook gets one beside it."""
+    if not workspace:
+        here = Path.cwd()
+        is_shipped = notebook and here == shipped_path("notebooks")  # it joins `make study`
+        return (here.parent if is_shipped else here) / "runs" / name_run(glacier, profile, source)
+    folder = Path(workspace).resolve()
+    if notebook and str(workspace) == OWN_RUN and RUNNER not in os.environ:
+        owner = read_record(folder / ARGUMENTS).get("glacier", glacier)
+        is_named = glacier not in load_catalog().glaciers
+        is_alike = is_named and naming.is_same_glacier(glacier, read_record(folder / DESCRIPTION))
+        if owner != glacier and not is_alike:
+            folder = folder.with_name(name_run(glacier, profile, source))
+            print(f"this notebook belongs to the run of {owner}, so {glacier} runs in {folder}")
+    return folder
 
-    Files and services are expected to name their assets like Earth Search, unless KEY is given. If
-    a file has no near infrared, another band is matched.
-    """
-    sources = load_catalog().sources
-    if name in sources:
-        return sources[name]
-    if "://" in name and redacted(name) != name:
-        raise CatalogError(
-            f"the source {redacted(name)} contains a user, a password or a query, which would be "
-            f"stored in the results; omit it, and keep the login in ~/.netrc"
+
+def name_run(glacier: str, profile: str, source: str) -> str:
+    """Name a folder ``GLACIER-PROFILE[-SOURCE]``; a STAC API by its host, a file by its folder."""
+    _, location = split_source(source)
+    if not location:
+        label = ""
+    elif "//" in location:
+        label = "-" + location.split("/")[2]
+    elif Path(location).suffix:
+        label = "-" + Path(location).resolve().parent.name
+    else:
+        label = "-" + location
+    if glacier not in load_catalog().glaciers and not re.fullmatch(r"[a-z0-9-]+", glacier):
+        # Signs, folders and accents distinguish places, but are lost in the name of a file.
+        is_plain = glacier.isascii() and glacier.replace(" ", "").replace("-", "").isalnum()
+        ending = "" if is_plain else f"-{hash_parts(glacier)[:6]}"
+        glacier = f"{escape_file_name(Path(glacier).name)}{ending}"
+        glacier += "-by-name" * (glacier in load_catalog().glaciers)
+    return f"{glacier}-{profile}{label}"
+
+
+def prepare_folder(folder: Path) -> None:
+    """Create the folder of a run, and check that files can be written to it."""
+    if "{" in str(folder) or "}" in str(folder):  # papermill interprets braces as parameters
+        raise StudyError(
+            f"the workspace {folder} has a brace in its path; choose another: --workspace DIR"
         )
-    key, location = split_source(name)
-    if location.startswith(("http://", "https://")):
-        host = location.split("/")[2]
-        if not host:
-            raise CatalogError(
-                f"source {location} has no host; give the landing page of a STAC API"
-            )
-        change = {"label": host, "kind": "stac", "url": location.rstrip("/"), "first_year": None}
-        return sources[key or "earth-search"].model_copy(update=change)
-    path = Path(location)
-    if path.suffix not in (".json", ".geojson"):
-        return load_catalog().pick("sources", name)
-    if not path.exists():
-        raise CatalogError(
-            f"source file {location} does not exist; give the path of an ItemCollection, a URL, "
-            f"or one of: {', '.join(sources)}"
-        )
-    change = {
-        "label": path.parent.name,
-        "collection": path.parent.name,
-        "kind": "file",
-        "path": str(path),
-        "licence": "see the source",
-        "first_year": None,
-    }
-    source = sources[key or "twin"].model_copy(update=change)
-    return source if key else adapt_to_items(source, path)
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+        probe = folder / f".writable-{os.getpid()}"
+        probe.touch()
+        probe.unlink()
+    except (FileExistsError, NotADirectoryError):
+        raise StudyError(
+            f"the workspace {folder} is a file, or is inside one; name a folder: --workspace DIR"
+        ) from None
+    except OSError as error:
+        raise not_writable(folder, error) from None

@@ -14,10 +14,13 @@ import yaml
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError, StudyError
-from gdiv.base.escaping import escape_file_name
-from gdiv.base.files import hash_parts, read_text
+from gdiv.base.escaping import key_of
+from gdiv.base.files import hash_parts, read_text, relative
 from gdiv.base.formats import FORMAT, FORMAT_KEY
-from gdiv.catalog import Season
+from gdiv.catalog import Season, built_in_catalog
+from gdiv.scenes.companions import find_companion
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
 from gdiv.scenes.grid import grid_crs, utm_half
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.outlines import middle_of_years, read_polygons
@@ -80,11 +83,6 @@ def _header(content: str) -> str:
     """First line of a catalog, with a hash of the rest, so that edits can be detected."""
     digest = hash_parts(content)[:8]
     return f"# Written by gdiv from the scenes and the outline ({digest}); edit it as you like.\n"
-
-
-def key_of(name: str) -> str:
-    """Turn a name into a key of the catalog: lower-case letters, digits and hyphens."""
-    return escape_file_name(name) or "glacier"
 
 
 def _box(grids: Sequence[GeoBox], outline: Path, when: datetime) -> list[float]:
@@ -162,3 +160,34 @@ def _bounds(start: date, end: date) -> dict[str, str]:
 
 def _without_leap_day(day: date) -> date:
     return day.replace(year=COMMON_YEAR, day=min(day.day, 28 if day.month == 2 else 31))
+
+
+def describe_folder(
+    scenes: Path,
+    outline: Path | None,
+    bands: Any = None,
+    aligned: bool = False,
+    max_speed: float = 100,
+) -> tuple[str, Path, Path]:
+    """Write STAC items and a catalog beside some scenes; return the key and these two files."""
+    outline = outline or find_companion(scenes, "outline.geojson")
+    if not outline:
+        raise StudyError("--scenes also needs the outline of the ice: --outline FILE")
+    if not outline.exists():  # a geodatabase is a folder
+        raise StudyError(f"the outline {outline} does not exist")
+    folder, beside = scenes.resolve(), scenes / "outline.geojson"
+    if beside.exists() and beside.resolve() != outline.resolve():
+        raise StudyError(
+            f"{beside} is next to the scenes and would be used instead of {outline}; remove one "
+            "of them"
+        )
+    listed = Folder(folder)
+    table = describe_scenes(listed, bands)
+    print(format_files(table), format_fates(folder, listed.fates), sep="\n")
+
+    key = key_of(folder.name)
+    key += "-own" * (key in built_in_catalog().glaciers)
+    entry = describe_glacier(table, outline.resolve(), folder.name, max_speed)
+    entry["outline"] = relative(outline.resolve(), folder)
+    items = write_items(folder, table, aligned)
+    return key, write_catalog(folder, key, entry), items

@@ -1,28 +1,464 @@
-"""`Study`: the one object through which notebooks read inputs and write results.
+"""`Study`: the settings, the files and the results that a notebook reads and writes.
 
-Every read and write is logged, so that a run can find the notebooks that are out of date. The
-methods are in ``bases``, one file for each job.
+It notes the hash of whatever it hands out, and records these hashes with whatever it saves.
 """
 
-from dataclasses import dataclass
+import json
+import os
+import warnings
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import cached_property
+from operator import attrgetter
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from gdiv.study.bases.stack_product import StudyProducts
+import dask.config
+import geopandas as gpd
+import pandas as pd
+import xarray as xr
+from odc.geo.geobox import GeoBox
+from pydantic_core import to_jsonable_python
+
+from gdiv.base.errors import StudyError
+from gdiv.base.escaping import escape_figure
+from gdiv.base.files import Location, read_record
+from gdiv.base.formats import STATED_CHAIN
+from gdiv.base.hashes import hash_values
+from gdiv.base.installation import __version__, code_hash, versions
+from gdiv.base.parallel import count_cores
+from gdiv.base.safe_writing import locked
+from gdiv.catalog import Chain, Glacier, Pairing, Profile, Source, read_stored_chain
+from gdiv.checks.sites import select_sites
+from gdiv.jobs.replaced import Replaced
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING, with_crs
+from gdiv.scenes.item_files import make_links_absolute
+from gdiv.scenes.masks import ice_window
+from gdiv.scenes.stac_items import MARKS, is_synthetic
+from gdiv.study import estimates, parameters, results
+from gdiv.study.records import UNFINISHED, Folder, Record
+from gdiv.study.site import Site
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+FIRST = "01"
+#: The results that each notebook saves.
+MAKERS = {
+    FIRST: ("items", "outlined", "scenes", "pairing"),
+    "02": ("all-scenes", "cube", "masks", "pairs", "registration"),
+    "03": ("paper-labels", "paper-horn-schunck"),
+    "04": ("weights", "history", "paper-predictions", "paper-raft"),
+    "05": ("stack",),
+    "06": ("joint-weights", "joint-history", "joint-raft", "untrained"),
+    "07": ("scores", "surveys", "series"),
+    "08": ("experiments",),
+}
+#: Folder from which the trainings and the stack resume.
+CHECKPOINTS = "checkpoints"
+#: Environment variable in which `gdiv run` passes a `Runner` to a notebook.
+RUNNER = "GDIV_RUNNER"
 
 
-@dataclass(frozen=True, repr=False)
-class Study(StudyProducts):
-    """A run of the study, opened by `gdiv.open_study`: its facts, results, claims and products.
+class Runner(NamedTuple):
+    """What `gdiv run` tells a notebook; empty for one that runs by hand."""
+
+    code: str = ""  # hash of its cells, its parameters and the package
+    place: str = ""  # of the results that the whole command replaces
+    overwrite: bool = False
+
+
+def read_runner() -> Runner:
+    """Read the `Runner` of this process."""
+    return Runner(*json.loads(os.environ.get(RUNNER, "[]")))
+
+
+def locking(folder: Path) -> AbstractContextManager[None]:
+    """Lock the folder of a run, unless the command that has started this process holds it."""
+    return nullcontext() if RUNNER in os.environ else locked(folder)
+
+
+class Study:
+    """One run of the study, from `gdiv.open_study`.
 
     Attributes
     ----------
-    key, profile_key : str
-        Names of the glacier and the profile in the catalog.
-    source_name : str
-        Source as given by the user; empty for the default.
-    folder : Path
+    folder : pathlib.Path
         Folder of the run.
-    glacier : Glacier
-    profile : Profile
-    source : Source
-        The catalog entries.
+    profile : gdiv.catalog.Profile
+        Its settings. A notebook reads them with `setting`, so that its results follow them.
+    max_scenes : int or None
+        Largest number of scenes of a season, for `gdiv.judge_scenes`.
     """
+
+    def __init__(self, site: Site, profile: Profile, profile_key: str, notebook: str = "") -> None:
+        self.site = site
+        self.folder = site.folder
+        self.profile_key = profile_key
+        self.notebook = notebook
+        self.max_scenes: int | None = None
+        self.profile = profile
+        self._runner = read_runner()
+        replaced = Replaced(site.folder, self._runner.overwrite, self._runner.place)
+        self.results = Folder(replaced, self._hash_input)
+        #: Hashes of the results, and of the other inputs, that have been read, in that order.
+        self._opened: dict[str, Any] = {}
+        self._used = {"release": __version__}
+
+    def __repr__(self) -> str:
+        return (
+            f"{self.subject}, profile {self.profile_key}, source {self.site.source.label}; "
+            f"gdiv {__version__}"
+        )
+
+    # What a notebook may read
+
+    def use(self, *inputs: str) -> None:
+        """Note the hashes of some inputs as they are at their first use."""
+        for name in inputs:
+            if name not in self._used:
+                self._used[name] = self._hash_input(name)
+
+    def _hash_input(self, name: str) -> str:
+        if name == "release":
+            return __version__
+        if name.startswith("profile."):
+            value = attrgetter(name.removeprefix("profile."))(self.profile)
+            return hash_values(to_jsonable_python(value))
+        return self.site.hash_input(name)
+
+    @property
+    def glacier(self) -> Glacier:
+        """The entry of the glacier, with its ``bbox``, ``season`` and ``years``."""
+        self.use("glacier")
+        return self.site.glacier
+
+    @property
+    def source(self) -> Source:
+        """The archive of the scenes."""
+        self.use("scenes")
+        return self.site.archive
+
+    @property
+    def synthetic(self) -> bool:
+        """Whether the scenes were rendered instead of acquired by a satellite."""
+        items = read_record(self.folder / "data" / "items.json").get("features")
+        return self.site.is_twin or bool(items and is_synthetic(items))
+
+    @property
+    def subject(self) -> str:
+        """The name of the glacier for titles, marked if the scenes are synthetic."""
+        return f"{'synthetic ' * self.synthetic}{self.site.glacier.label}"
+
+    @property
+    def note(self) -> str:
+        """The limits of the scenes that a ``NOTE.md`` beside them states."""
+        self.use("note")
+        return self.site.read_note()
+
+    @cached_property
+    def grid(self) -> GeoBox:
+        """The archive's own pixels within the box of the glacier."""
+        return grid_of_items(self.open("items"), self.site.source.image, self.glacier)
+
+    def setting(self, name: str, given: Any = "") -> Any:
+        """Check a parameter, or take the value of the profile if it is empty.
+
+        Parameters
+        ----------
+        name : str
+            Name of the parameter, or a key of a profile, such as ``"seed"``.
+        given : Any, optional
+            Its value, also as text.
+
+        Returns
+        -------
+        Any
+            The value to use.
+        """
+        if (checked := parameters.check_parameter(name, given)) is not None:
+            return checked
+        key = "steps_of_joint" if name == "joint_steps" else parameters.RENAMED.get(name, name)
+        key = f"chain.{key}" if key in Chain.model_fields else key
+        if name in parameters.OTHERS:
+            raise StudyError(f"the parameter {name} is empty; give it a value")
+        self.use(f"profile.{key}")
+        return attrgetter(key)(self.profile)
+
+    def chain(self, labels: xr.Dataset | None = None, **given: Any) -> Chain:
+        """Choose the steps of the paper's method.
+
+        Parameters
+        ----------
+        labels : xarray.Dataset, optional
+            Displacement whose steps are kept; by default those of the profile.
+        **given : Any
+            Steps to exchange, such as ``filter="none"``; an empty one stays.
+
+        Returns
+        -------
+        gdiv.catalog.Chain
+            The steps.
+        """
+        steps = (
+            self.setting("chain")
+            if labels is None
+            else read_stored_chain(labels.attrs[STATED_CHAIN])
+        )
+        return parameters.change_chain(steps, given)
+
+    def paired_by(self, pairing: str) -> Glacier:
+        """Give the glacier a rule of pairing.
+
+        Parameters
+        ----------
+        pairing : {"glacier", "paper"}
+            Its own rule, or every scene with every scene of the next season.
+
+        Returns
+        -------
+        gdiv.catalog.Glacier
+            The entry with that rule.
+        """
+        if pairing != "paper":
+            return self.glacier
+        if self.glacier.pairing.rule == "interval":
+            raise StudyError(
+                f"the pairing of the paper joins two seasons, but {self.glacier.label} is matched "
+                "over days within one season; use another profile or pairing"
+            )
+        return self.glacier.model_copy(update={"pairing": Pairing(rule="paper")})
+
+    def outline(self) -> gpd.GeoDataFrame:
+        """Read the outline, in the projection of the grid."""
+        self.use("outline")
+        return self.site.read_outline(self.grid)
+
+    def read_masks(self) -> xr.Dataset:
+        """Draw ``glacier`` and ``stable`` on the grid, with the ``elevation`` if there is one.
+
+        A study that exceeds the memory or the disk is refused here, before its download.
+        """
+        self.use("outline", "stable ground", "moving ground", "elevation")
+        estimates.require_memory(self.grid.width * self.grid.height)
+        masks = self.site.read_masks(self.grid)
+        estimates.require_disk(self.folder, masks, self.open("items"), self.max_scenes)
+        elevation = self.site.read_elevation(self.grid, self.synthetic)
+        return masks if elevation is None else masks.assign(elevation=(("y", "x"), elevation))
+
+    def stakes(self) -> gpd.GeoDataFrame:
+        """Read the surveys of the stakes: ``name``, ``year`` and ``speed`` (m/yr) of each."""
+        self.use("stakes")
+        return self.site.read_stakes()
+
+    def sites(self) -> pd.DataFrame:
+        """Average the surveys of each stake on the ice: ``x``, ``y``, ``speed``, ``vx``, ``vy``.
+
+        ``attrs["notes"]`` names the stakes and the years that are left out.
+        """
+        ice = self.outline().make_valid().union_all()
+        return select_sites(self.stakes(), self.glacier, ice, self.grid)
+
+    def sample(self) -> dict[str, slice]:
+        """Choose the pixels of experiments, for ``isel``: all, or a square of a large glacier."""
+        ice = self.open("masks").glacier.values
+        is_large = ice.size > estimates.LARGE
+        return ice_window(ice, estimates.SAMPLE_SIDE if is_large else max(ice.shape))
+
+    # Computing
+
+    def device(self, train_on_cpu: Any = False, **given: Any) -> str:
+        """Choose the device of a training: a GPU if there is one.
+
+        Parameters
+        ----------
+        train_on_cpu : bool, optional
+            Accept a CPU even if it needs more than an hour, which otherwise raises a StudyError.
+        **given : Any
+            The parameters that decide that time, such as ``steps``.
+
+        Returns
+        -------
+        {"cuda", "mps", "cpu"}
+            The device.
+        """
+        profile = parameters.change_profile(self.profile, given)
+        return estimates.choose_training_device(profile, self.setting("train_on_cpu", train_on_cpu))
+
+    def checkpoint(self, name: str) -> Path:
+        """Name the file from which a training resumes."""
+        return self.folder / CHECKPOINTS / f"{name}.safetensors"
+
+    def resuming(self, cube: xr.Dataset) -> dict[str, Any]:
+        """Choose the options of `gdiv.label_frames` that keep its blocks, and store a large map."""
+        from gdiv.jobs.solving import CHECKPOINTS as BLOCKS, find_store  # loads Numba
+
+        masked = cube.assign(glacier=self.open("masks").glacier.variable)
+        return {"checkpoints": self.folder / BLOCKS, "store": find_store(self.folder, masked)}
+
+    def limit_threads(self) -> None:
+        """Give Dask no more threads than the chunks of a large glacier leave memory for."""
+        if self.notebook <= FIRST or "DASK_NUM_WORKERS" in os.environ or not self._find("outlined"):
+            return
+        threads = estimates.count_study_threads(self.open("outlined").glacier.size)
+        if threads < count_cores():
+            dask.config.set(num_workers=threads)
+
+    # Results
+
+    def open(self, name: str) -> Any:
+        """Open a result, also one that an earlier release has stored.
+
+        Parameters
+        ----------
+        name : str
+            Name of a result of the notebooks, or of one of your own.
+
+        Returns
+        -------
+        Any
+            A lazy dataset, a table, STAC items, a network, or what else `save` has stored.
+
+        Raises
+        ------
+        StudyError
+            If there is none. In a notebook also if it is out of date or damaged; the message names
+            the first notebook to repeat.
+        """
+        file = self._find(name)
+        if file is None:
+            maker = next((number for number, names in MAKERS.items() if name in names), "")
+            advice = f"run the notebooks up to {maker} first" if maker else "check its name"
+            raise StudyError(f"{self.folder} has no result {name!r}; {advice}")
+        self._note_opened(file)
+        return self._read(file)
+
+    def read_file(self, file: str) -> str:
+        """Read a text that a notebook has written, by its path below the folder of the run."""
+        self._note_opened(file)
+        return (self.folder / file).read_text(encoding="utf-8")
+
+    def _note_opened(self, file: str) -> None:
+        record = self.results.record(file)
+        if fault := (record or self.notebook) and self.results.find_fault(file):
+            if self.notebook or self.results.find_damage(file):
+                raise StudyError(fault)
+            warnings.warn(fault, stacklevel=3)
+        if record:
+            self._opened.setdefault(file, record["hash"])
+        self._require_unchanged()
+
+    def _find(self, name: str) -> str | None:
+        files = (f"data/{name}{suffix}" for suffix in results.SUFFIXES)
+        return next((file for file in files if self.results.locate(file).exists()), None)
+
+    def _read(self, file: str) -> Any:
+        value = results.read_result(self.results.locate(file))
+        if file != "data/items.json":
+            return value
+        for item in value["features"]:
+            is_earlier = not self.results.record(file)
+            make_links_absolute(item, self.folder / "data" if is_earlier else self._links_from)
+        return value["features"]
+
+    @property
+    def _links_from(self) -> Path:
+        """Folder to which the stored links of local scenes are relative, so that they can move."""
+        return Path(self.site.archive.path or self.folder / "items.json").resolve().parent
+
+    def _require_unchanged(self) -> None:
+        """Stop a notebook whose inputs another one has replaced; it may still hold them lazily."""
+        for file, then in self._opened.items() if self.notebook else ():
+            if self.results.record(file).get("hash") != then:
+                raise StudyError(
+                    f"{file} has been replaced since this notebook opened it; run all of its cells "
+                    "again, and give notebooks that run side by side each their own workspace"
+                )
+
+    def save(self, name: str, value: Any) -> Any:
+        """Store a result with the hashes of all that has been read, and open it.
+
+        Parameters
+        ----------
+        name : str
+            Name of a result of the notebooks, or any other name for one of your own.
+        value : Any
+            A dataset, a table, a GeoDataFrame, a network, or a value that can be stored as JSON. A
+            lazy dataset is computed now.
+
+        Returns
+        -------
+        Any
+            As from `open`. A result that it replaces is kept in ``replaced``.
+        """
+        if not name or Path(name).name != name:
+            raise StudyError(f"the name of a result, {name!r}, must be that of a file")
+        file = f"data/{name}{results.choose_suffix(value)}"
+        if (stored := self._find(name)) not in (None, file):
+            raise StudyError(f"the study has {stored} of another kind; choose another name")
+        if name == "items":
+            features = results.move_links(value, self._links_from)
+            value = {"type": "FeatureCollection", "features": features}
+
+        is_repeated = file in self._opened
+        record = self.make_record(file)
+        # What `gdiv run` had stored before it was interrupted is not computed again.
+        is_finished = record["code"] and record.items() <= self.results.record(file).items()
+        if is_repeated or not is_finished or self.results.find_fault(file):
+            with self.writing(file, resume=file.endswith(".zarr")) as draft:
+                self._write(value, draft, file, hash_values(record) if record["code"] else "")
+        return self.open(name)
+
+    def _write(self, value: Any, draft: Any, file: str, attempt: str) -> None:
+        if not isinstance(value, xr.Dataset):
+            results.write_file(value, draft, self.provenance())
+            return
+        marks = {results.MARK: MARKS[results.MARK]} if self.synthetic else {}
+        value = value.drop_vars([GRID_MAPPING, ITSLIVE_MAPPING], errors="ignore")
+        value = with_crs(value.assign_attrs(marks), self.site.glacier.crs)
+        results.write_dataset(value, draft, self.folder / UNFINISHED / f"{file}.json", attempt)
+
+    def make_record(self, file: str) -> Record:
+        """List what a result is made of; if a cell saves it again, not what was made of it."""
+        if file in self._opened:
+            later = list(self._opened)[list(self._opened).index(file) :]
+            for each in later:
+                if each == file or file in self.results.record(each).get("results", {}):
+                    del self._opened[each]
+        read = {"results": dict(self._opened), "inputs": dict(self._used)}
+        return {"by": self.notebook, "code": self._runner.code, **read}
+
+    @contextmanager
+    def writing(self, file: str, resume: bool = False) -> Iterator[Any]:
+        """Give the path for any file of the run, such as ``index.html``, and then record it."""
+        self.folder.mkdir(parents=True, exist_ok=True)
+        record = self.make_record(file)
+        with locking(self.folder):
+            self._require_unchanged()
+            draft: Location
+            with self.results.writing(file, record, resume) as draft:
+                yield draft
+            self.results.retire_answers()
+
+    def provenance(self) -> dict[str, str]:
+        """List attributes for files: source, glacier, profile, seed, licence, code and versions."""
+        return {
+            **(MARKS if self.synthetic else {}),
+            "source": f"gdiv {__version__}, {self.site.source.label}",
+            "glacier": self.subject,
+            "profile": self.profile_key,
+            "seed": str(self.profile.seed),
+            "licence": self.site.source.licence,
+            "code": code_hash(),
+            "versions": versions(),
+        }
+
+    def sign(self, figure: "Figure") -> None:
+        """Name the glacier above a figure, and say if its scenes are synthetic."""
+        made = " (rendered by gdiv, not satellite imagery)" if self.synthetic else ""
+        own = figure.get_suptitle()
+        title = escape_figure(f"{self.subject}{made}") + f"\n{own}" * bool(own)
+        # Fixed margins have no room for it, but a notebook shows the whole figure.
+        above: dict[str, Any] = {} if figure.get_layout_engine() else {"y": 1, "va": "bottom"}
+        figure.suptitle(title, x=0.01, ha="left", fontsize=9, **above)

@@ -11,7 +11,7 @@ from tiny_study import TinyStudy, read_text_of
 
 from gdiv.base.files import ZARR_ROOT, list_files
 from gdiv.base.safe_writing import publish, replacing, swap
-from gdiv.study.stored.replaced import Replaced
+from gdiv.jobs.replaced import Replaced
 
 NAMES = (ZARR_ROOT, "v/zarr.json", "v/c/0/0", "v/c/0/1")
 

@@ -13,7 +13,7 @@ import gdiv
 from gdiv.command import main, parser
 from gdiv.command.entry import COMMANDS
 from gdiv.scenes import choose
-from gdiv.study.region import plan
+from gdiv.region import plan
 
 
 @pytest.mark.parametrize(

@@ -14,9 +14,9 @@ from yearly_maps import with_time_axis
 
 from gdiv.figures.report_contents import COMPANIONS
 from gdiv.maps.rounding import format_value
-from gdiv.study.stored.output_folder import check_outputs
-from gdiv.study.stored.outputs import Context, save_product
-from gdiv.study.stored.replaced import Replaced
+from gdiv.jobs.output_folder import check_outputs
+from gdiv.jobs.outputs import Context, save_product
+from gdiv.jobs.replaced import Replaced
 
 pytestmark = pytest.mark.slow
 TEXT = "Glacier d'Été </script><i>A & B</i> $name $\\x$"

@@ -11,7 +11,7 @@ from odc.geo.geobox import GeoBox
 
 import gdiv
 from gdiv.scenes.outlines import read_area, read_outline
-from gdiv.study.region.plan import describe_glaciers
+from gdiv.region.plan import describe_glaciers
 
 GRID = GeoBox((200, 200), Affine(10, 0, 339500, 0, -10, 5085500), "EPSG:32632")
 WHEN = datetime(2021, 1, 1)

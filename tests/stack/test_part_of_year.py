@@ -11,7 +11,7 @@ from gdiv.maps.years import select_year
 from gdiv.scenes.season_names import name_seasons
 from gdiv.stack.seasons import find_spans, name_part_of_year
 from gdiv.stack.summary import format_stack
-from gdiv.study.job import Solved
+from gdiv.jobs.solving import Solved
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

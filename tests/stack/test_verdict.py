@@ -12,7 +12,7 @@ import gdiv
 from gdiv.maps.flags import FLAGS, has_flag, is_trusted
 from gdiv.stack.summary import format_stack
 from gdiv.stack.verdict import give_verdict
-from gdiv.study.job import solve_into
+from gdiv.jobs.solving import solve_into
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 

@@ -148,7 +148,7 @@ def test_the_stack_has_scenes_that_pairs_drop_and_names_a_damaged_one(
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_a_large_study_solves_its_stack_once_and_keeps_its_maps_lazy(study, tmp_path, monkeypatch):
     study = copy_study(study, tmp_path)
-    monkeypatch.setattr("gdiv.study.job.tiled.MAX_VALUES", 10_000)
+    monkeypatch.setattr("gdiv.jobs.solving.tiled.MAX_VALUES", 10_000)
     study.save("joint-labels", solve_stack(study, lazy=True))
     monkeypatch.setattr("gdiv.stack.blocks.solve_block", None)
     velocity = gdiv.predict_frames(story.open_labels(study), set_by_hand())

@@ -67,7 +67,7 @@ def test_snow_beside_the_ice_in_every_scene_does_not_end_the_study(
 def test_choices_and_costs_are_stated_before_any_image_is_read(small_world, capsys, monkeypatch):
     small_world.items += write_scenes(small_world.folder, "16-00001", DATES, mistaken=False)
     small_world.broken = {"nir": 403}
-    monkeypatch.setattr("gdiv.study.glacier_plan.LONG", 0)
+    monkeypatch.setattr("gdiv.jobs.glacier_plan.LONG", 0)
     plan_study("Zongo", "2019 2022", "05-01 09-30", "", load_catalog().profiles["demo"])
     stated = capsys.readouterr().out
     assert "2019 to 2022, from 05-01 to 09-30" in stated
@@ -82,7 +82,7 @@ def test_a_study_beyond_the_memory_is_refused_before_its_download(
 ):
     small_world.items += write_scenes(small_world.folder, "16-00001", DATES, mistaken=False)
     small_world.broken = {"nir": 403}
-    monkeypatch.setattr("gdiv.study.costs.LARGE", 0)
+    monkeypatch.setattr("gdiv.jobs.costs.LARGE", 0)
     monkeypatch.setattr("gdiv.study.footprint.memory_limit", lambda: 1e9)
     assert main(["run", "Zongo", "--years", "2019", "2022", "-o", str(tmp_path / "run")]) == 1
     assert re.search("has 1.0 GB; give the outline of a part", capsys.readouterr().err)

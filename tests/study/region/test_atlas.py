@@ -21,7 +21,7 @@ from gdiv.command import main
 from gdiv.maps.flags import is_trusted
 from gdiv.scenes import fetch
 from gdiv.stack.months import describe_months
-from gdiv.study.region import groups, member, running
+from gdiv.region import groups, member, running
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

@@ -4,8 +4,8 @@ import yaml
 
 from gdiv.base.errors import UnreachableError
 from gdiv.catalog import CATALOG_FILE, load_catalog
-from gdiv.study.region import groups
-from gdiv.study.region.plan import plan_region, summarise_plan
+from gdiv.region import groups
+from gdiv.region.plan import plan_region, summarise_plan
 
 DEMO = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))["glaciers"]["synthetic"]
 

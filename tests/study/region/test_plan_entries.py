@@ -8,7 +8,7 @@ from gdiv.base.errors import StudyError
 from gdiv.catalog import Glacier
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_other_ice, read_outline
-from gdiv.study.region.plan import describe_glaciers
+from gdiv.region.plan import describe_glaciers
 
 #: About 5.6, 1.4 and 0.2 km² in the Alps, and 30 km² in Patagonia and near the poles.
 PLACES = {

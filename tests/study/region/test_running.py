@@ -6,8 +6,8 @@ import geopandas as gpd
 import pandas as pd
 import pytest
 
-from gdiv.study.region import running
-from gdiv.study.region.running import run_region
+from gdiv.region import running
+from gdiv.region.running import run_region
 
 pytestmark = pytest.mark.run
 

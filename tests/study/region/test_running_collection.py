@@ -2,7 +2,7 @@
 
 import shapely
 
-from gdiv.study.region.overview import _collection
+from gdiv.region.overview import _collection
 
 
 def test_the_extent_contains_a_glacier_across_180_degrees(tmp_path):

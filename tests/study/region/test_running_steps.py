@@ -10,7 +10,7 @@ from gdiv.base.errors import SceneError
 from gdiv.command import main
 from gdiv.stack import blocks
 from gdiv.study.opening import open_study
-from gdiv.study.region import glacier, together
+from gdiv.region import glacier, together
 from gdiv.study.stored.results import measure_size
 from gdiv.study.stored.run_record import write_run
 

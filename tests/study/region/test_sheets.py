@@ -8,9 +8,9 @@ import xarray as xr
 from known_flow import make_flow, with_years
 
 from gdiv.maps.export import write_zarr
-from gdiv.study.region.atlas import write_atlas
-from gdiv.study.region.plan import list_sheets
-from gdiv.study.stored.replaced import Replaced
+from gdiv.region.atlas import write_atlas
+from gdiv.region.plan import list_sheets
+from gdiv.jobs.replaced import Replaced
 
 
 @pytest.mark.slow

@@ -15,7 +15,7 @@ from gdiv.study.runner import notebook as module
 from gdiv.study.runner.execution import RunError
 from gdiv.study.runner.notebook import Notebook, Progress, retire_removed
 from gdiv.study.runner.run import _warn_of_stale, notebooks
-from gdiv.study.stored.replaced import Replaced, repair_record
+from gdiv.jobs.replaced import Replaced, repair_record
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import RECORD, UNFINISHED, read_run, write_run
 from gdiv.study.stored.workspace import JOURNAL, read_journal

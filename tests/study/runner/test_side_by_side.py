@@ -15,8 +15,8 @@ from gdiv.study.opening import open_study
 from gdiv.study.runner import side_by_side as module
 from gdiv.study.runner.execution import RunError
 from gdiv.study.runner.notebook import Notebook, Progress
-from gdiv.study.stored.cluster import ADDRESS
-from gdiv.study.stored.replaced import Replaced
+from gdiv.base.cluster import ADDRESS
+from gdiv.jobs.replaced import Replaced
 from gdiv.study.stored.results import check_run
 from gdiv.study.stored.run_record import UNFINISHED, read_run
 

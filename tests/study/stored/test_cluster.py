@@ -24,7 +24,7 @@ from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_outline
 from gdiv.study.opening import open_study
 from gdiv.study.stored import cluster
-from gdiv.study.stored.cluster import ADDRESS, connect, use_cluster
+from gdiv.base.cluster import ADDRESS, connect, use_cluster
 from gdiv.study.stored.writing import read_result, write_dataset
 from gdiv.twin.scenes import render_twin
 

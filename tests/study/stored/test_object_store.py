@@ -12,7 +12,7 @@ from gdiv.base.files import file_sizes
 from gdiv.base.safe_writing import write_json
 from gdiv.command import main
 from gdiv.study.opening import open_study
-from gdiv.study.stored.cluster import ADDRESS
+from gdiv.base.cluster import ADDRESS
 from gdiv.study.stored.results import check_run, find_result, measure_size
 from gdiv.study.stored.run_record import OWNER, RECORD, STORAGE, choose_storage, dataset_folder
 from gdiv.study.stored.writing import read_result, write_dataset

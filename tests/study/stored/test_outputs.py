@@ -18,10 +18,10 @@ from gdiv.base.errors import StudyError
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.stack import layout
-from gdiv.study.region import running
-from gdiv.study.stored.output_folder import check_outputs, holding, is_unfinished, write_outputs
-from gdiv.study.stored.outputs import save_product
-from gdiv.study.stored.replaced import Replaced
+from gdiv.region import running
+from gdiv.jobs.output_folder import check_outputs, holding, is_unfinished, write_outputs
+from gdiv.jobs.outputs import save_product
+from gdiv.jobs.replaced import Replaced
 
 #: The command, which stops when its Zarr store lacks only its name.
 PAUSED = """
@@ -226,7 +226,7 @@ def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeyp
     for unfinished in (region, glacier):
         capsys.readouterr()
         assert main(["check", str(unfinished)]) == 1 and "unfinished" in capsys.readouterr().err
-    monkeypatch.setattr("gdiv.study.region.glacier._solve", None)  # it is stored
+    monkeypatch.setattr("gdiv.region.glacier._solve", None)  # it is stored
     assert main(command) == 0 == main(["check", str(region)])
     assert not list_parts(region) and not (glacier / "replaced").exists()
     truncate(glacier / "products" / "vx.tif")

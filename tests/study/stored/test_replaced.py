@@ -7,7 +7,7 @@ from damage import DAMAGES, damaged, flip_bit
 
 from gdiv.command import main
 from gdiv.pixels.textures import fractal_texture
-from gdiv.study.stored.output_folder import check_outputs
+from gdiv.jobs.output_folder import check_outputs
 
 pytestmark = [pytest.mark.push, pytest.mark.usefixtures("blank_pictures")]
 

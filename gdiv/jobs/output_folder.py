@@ -1,0 +1,206 @@
+"""The output folder of a pair, a stack or a region: its lock, its record and its writing.
+
+A command holds the folder while it works. It finishes all new files beside the earlier ones, and
+then swaps them, so a command that fails leaves the folder as it was. A killed one cannot tidy up.
+The earlier files are therefore linked into ``replaced`` beforehand, and the record is marked as
+unfinished, so that a folder with files of two commands never passes ``gdiv check``.
+"""
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from gdiv.base.errors import StudyError, listed
+from gdiv.base.files import hash_parts, read_record
+from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
+from gdiv.base.hashes import Measure, describe_damage, measure
+from gdiv.base.safe_writing import (
+    Content,
+    has_mark,
+    is_kept_elsewhere,
+    locked,
+    remove_parts,
+    write_json,
+    write_result,
+    write_results,
+)
+from gdiv.jobs.replaced import Replaced
+from gdiv.maps import SPEED_STYLE, TARGETS
+from gdiv.maps.export import is_own_store
+
+#: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
+CHECKSUMS = "checksums.json"
+#: Its keys for the checksum, and for a command that has not ended.
+CHECKSUM, UNFINISHED = "checksum", "unfinished"
+#: Option of the commands that names their output folder.
+OPTION = "-o"
+#: The year in the default name of an export.
+DATED = re.compile(r"-\d{4}")
+#: Default names of the files of ``gdiv series``.
+SERIES = ("series.csv", "series.png", "series.svg")
+
+
+@contextmanager
+def holding(folder: Path) -> Iterator[None]:
+    """Create an output folder and lock it; a second command there raises a `StudyError`."""
+    try:
+        folder.mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise not_written(folder, error) from None
+    with locked(folder, option=OPTION, keep_file=False):
+        yield
+
+
+def write_outputs(
+    replaced: Replaced,
+    files: Mapping[str, Content],
+    token: str,
+    outdated: Iterable[str] = (),
+    **marks: str,
+) -> None:
+    """Write and record the files of a folder in place of all earlier ones, which are kept.
+
+    `token` is a hash of what they show; undamaged files with the same one need not be kept.
+    `outdated` names further files that an earlier result without a record may have.
+    """
+    folder = replaced.folder
+    past = read_sealed(folder / CHECKSUMS)
+    recorded = past.get("measures", {})
+    names = list(dict.fromkeys([*files, *outdated, *recorded]))
+    is_repeated = past.get("content") == token
+    if "place" in past:  # where a killed command has kept the same files
+        replaced = replace(replaced, name=past["place"])
+
+    # 1. Keep the earlier files. Only gdiv's own are discarded, if they are repeated or on request.
+    discarded = _list_untouched(folder, recorded) if is_repeated or replaced.overwrite else []
+    kept = [name for name in names if name not in discarded]
+    if "measures" not in past:  # a damaged record, or the user's file of that name
+        kept.append(CHECKSUMS)
+    try:
+        folder.mkdir(exist_ok=True)
+        remove_parts(folder, [*names, CHECKSUMS])
+        with replaced.linking(kept) as is_kept, _marking_unfinished(replaced):
+            # 2. Write all files, or none.
+            write_results(folder, files, is_kept_elsewhere, names)
+
+        # 3. Record the kept and the new files, so that both can be checked.
+        if is_kept and recorded and not discarded:
+            earlier = {"content": past.get("content"), "measures": recorded}
+            write_sealed(replaced.place / CHECKSUMS, earlier)
+        exports = _retire_exports(replaced) if recorded and not is_repeated else []
+        measures = {name: measure(folder / name) for name in files}
+        write_sealed(folder / CHECKSUMS, {"content": token, "measures": measures, **marks})
+    except OSError as error:
+        raise not_written(folder, error) from None
+    if exports:
+        print(f"made from the earlier result: {listed(exports)}; repeat the commands that did so")
+    if is_kept:
+        print(f"earlier results are kept in {replaced.place}")
+
+
+def _list_untouched(folder: Path, recorded: dict[str, Measure]) -> list[str]:
+    """List the recorded files that are undamaged, and the stores without a file of the user."""
+    damage = find_damage(folder, recorded)
+    intact = [folder / name for name in recorded if name not in damage]
+    return [path.name for path in intact if path.is_file() or is_own_store(path)]
+
+
+@contextmanager
+def _marking_unfinished(replaced: Replaced) -> Iterator[None]:
+    """Mark the record while a block writes; if that fails, the earlier record is true again."""
+    record = replaced.folder / CHECKSUMS
+    earlier = record.read_bytes() if record.is_file() else None
+    mark_unfinished(replaced.folder, place=replaced.name)
+    try:
+        yield
+    except BaseException:
+        if earlier is not None:
+            with suppress(OSError):  # the first error names the cause
+                write_result(record, earlier, is_kept_elsewhere)
+        raise
+
+
+def _retire_exports(replaced: Replaced) -> list[str]:
+    """List the exports of the earlier result, and move those with a default name along with it.
+
+    A file of another name may be the user's own, which has inherited gdiv's mark.
+    """
+    names = [path.name for path in sorted(replaced.folder.iterdir()) if _is_export(path)]
+    if not replaced.overwrite:
+        defaults = (*TARGETS.values(), *SERIES)
+        replaced.set_aside(name for name in names if DATED.sub("", name) in defaults)
+    return names
+
+
+def _is_export(path: Path) -> bool:
+    """Recognise a series, a folder for QGIS, or gdiv's mark in the head of a netCDF file."""
+    if path.is_dir():
+        return (path / SPEED_STYLE).exists()
+    return path.name in SERIES or (path.suffix == ".nc" and has_mark(rb"gdiv ")(path))
+
+
+def not_written(folder: Path, error: OSError) -> StudyError:
+    """Explain a failed write to an output folder."""
+    is_held = isinstance(error, PermissionError) and error.filename2  # a refused renaming
+    fix = (
+        "close the programs that have its files open"
+        if is_held
+        else "if the disk is full, free some space"
+    )
+    return StudyError(
+        f"cannot write to {folder} ({error.strerror or error}); {fix} and repeat the command, "
+        f"or else name another folder: {OPTION} DIR"
+    )
+
+
+def mark_unfinished(folder: Path, **notes: str) -> None:
+    """Mark the record of a folder until `write_outputs` has written all its files."""
+    record = read_sealed(folder / CHECKSUMS)
+    write_sealed(folder / CHECKSUMS, {"measures": {}, **record, **notes, UNFINISHED: True})
+
+
+def is_unfinished(folder: Path) -> bool:
+    """Check whether a command has begun to write a folder, and has not ended."""
+    return bool(read_sealed(folder / CHECKSUMS).get(UNFINISHED))
+
+
+def check_outputs(folder: Path) -> dict[str, str]:
+    """Fault of each file that `write_outputs` has recorded; empty if it has none."""
+    if not (folder / CHECKSUMS).exists():
+        return {}
+    measures = read_sealed(folder / CHECKSUMS).get("measures")
+    if measures is None:
+        return {CHECKSUMS: "its content has changed"}
+    return dict.fromkeys(measures, "") | find_damage(folder, measures)
+
+
+def find_damage(folder: Path, measures: dict[str, Measure]) -> dict[str, str]:
+    """Fault of each damaged file, given the measures by their paths below the folder."""
+    faults = {name: describe_damage(folder / name, each, True) for name, each in measures.items()}
+    return {name: fault for name, fault in faults.items() if fault}
+
+
+def read_sealed(path: Path) -> dict[str, Any]:
+    """Read a record without its checksum; empty if it is missing or damaged.
+
+    Formats 0 and 1 have no checksum. A newer format than today's raises a FormatError.
+    """
+    state = read_record(path)
+    check_format(state.get(FORMAT_KEY), path)
+    checksum = state.pop(CHECKSUM, None)
+    is_older = checksum is None and FORMAT_KEY not in state
+    return state if is_older or checksum == _checksum(state) else {}
+
+
+def write_sealed(path: Path, state: dict[str, Any]) -> None:
+    """Write a record with its format and its checksum."""
+    state = {FORMAT_KEY: FORMAT} | state
+    write_json(path, state | {CHECKSUM: _checksum(state)})
+
+
+def _checksum(state: dict[str, Any]) -> str:
+    return hash_parts(json.dumps(state, sort_keys=True))[:16]

@@ -1,0 +1,222 @@
+"""Describe any glacier as the catalog would, from its name, its position or its outline.
+
+The folder of the run keeps that description, and in ``scenes`` the outlines of the inventory.
+"""
+
+import re
+from dataclasses import replace
+from datetime import datetime
+from difflib import get_close_matches
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import geopandas as gpd
+import pandas as pd
+import shapely
+
+from gdiv.base.files import hash_file, read_record, relative
+from gdiv.base.hashes import hash_with_parts
+from gdiv.base.safe_writing import write_json, write_shapes
+from gdiv.catalog import CatalogError, Glacier, Profile, load_catalog
+from gdiv.scenes.companions import find_companion
+from gdiv.scenes.masks import UNSTABLE_FILE
+from gdiv.scenes.outlines import read_inventory
+from gdiv.scenes.rgi import InventoryError, UnreadInventoryError
+from gdiv.scenes.sources import resolve_source, split_source
+from gdiv.scenes.spelling import are_spelt_alike
+from gdiv.study.estimates import state_costs
+from gdiv.study.records import DESCRIPTION, Folder
+
+if TYPE_CHECKING:
+    from gdiv.jobs.glacier_plan import GlacierPlan
+    from gdiv.scenes.inventory import FoundGlacier
+
+#: Folder of the outlines.
+BESIDE = "scenes"
+OUTLINE = "outline.geojson"
+#: Scenes of a season. More add little to its frames, but take as long to download.
+SCENES = 12
+#: Extent of the paper's recipe in profiles for a CPU, where it is only a comparison.
+BRIEF = {"train_steps": 200, "max_pairs": 4}
+#: Least upper limit of the colours, m/yr; the map raises it.
+SLOW = 10
+#: Days between the scenes of a pair, if there is only one season.
+WITHIN_SEASON = [10, 90]
+#: Distance by which an outline may exceed the one that was searched, degrees; at most 110 m.
+LEEWAY = 0.001
+
+
+class Request(NamedTuple):
+    """What the user has typed."""
+
+    glacier: str
+    source: str = ""
+    years: str = ""
+    season: str = ""
+
+
+def shorten_profile(profile: Profile) -> Profile:
+    """Shorten the paper's recipe, if the profile is one for a CPU."""
+    if not profile.brief_by_name:
+        return profile
+    changes = {key: min(getattr(profile, key) or most, most) for key, most in BRIEF.items()}
+    return profile.model_copy(update=changes | {"joint_steps": profile.steps_of_joint})
+
+
+def is_same_glacier(glacier: str, description: dict[str, Any]) -> bool:
+    """Recognise the glacier of a run, also in another spelling, or as a file that has moved."""
+    request = description.get("request", {})
+    before = request.get("glacier", "")
+    if request.get("outline"):
+        return Path(glacier).name == Path(before).name or _hash(glacier) == request["outline"]
+    return bool(before) and are_spelt_alike(glacier, before)
+
+
+def _hash(glacier: str) -> str:
+    """Hash a glacier that is given as a file; empty for a name, or if the file is not found."""
+    return hash_with_parts(Path(glacier)) if Path(glacier).suffix else ""
+
+
+def plan_by_name(
+    request: Request, profile: Profile, found: "FoundGlacier | None" = None
+) -> "GlacierPlan":
+    """Find a glacier and its archive as ``gdiv glacier`` does, and state the choices and costs."""
+    from gdiv.jobs.glacier_plan import choose_glacier  # loads the inventory's libraries
+
+    try:
+        plan = choose_glacier(
+            found or request.glacier, request.years, request.season, request.source, SCENES
+        )
+    except UnreadInventoryError:
+        raise
+    except InventoryError as error:
+        keys = load_catalog().glaciers
+        close = get_close_matches(request.glacier, keys, 1)
+        hint = "".join(f" Did you mean {key!r}?" for key in close)
+        raise CatalogError(
+            f"no glacier {request.glacier!r} in the catalog; choose from: {', '.join(keys)}.{hint} "
+            f"As a place: {error}"
+        ) from None
+    state_costs(plan.scenes, plan.entry, SCENES, shorten_profile(profile))
+    return plan
+
+
+def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None:
+    """Write the description and the outlines of a glacier, unless the folder has them."""
+    before = read_record(folder.path / DESCRIPTION)
+    is_same = is_same_glacier(request.glacier, before)
+    if is_same and _is_current(request, before, folder.path):
+        return
+
+    # 1. The scenes must also cover the user's outline, as after an advance of the ice.
+    plan = plan_by_name(request, profile)
+    outline = ice = plan.glacier.outline
+    places = [folder.path, *([folder.path / BESIDE] if is_same else [])]
+    while len(beyond := _find_ice_beyond(places, before, _surround(ice))):
+        ice = pd.concat([ice, beyond], ignore_index=True)
+    if ice is not outline:
+        print("your outline reaches further, so the scenes will cover it too:")
+        plan = plan_by_name(request, profile, replace(plan.glacier, outline=ice))
+
+    # 2. Her edits of the outlines stay in use, unless she has given another file.
+    if not is_same:
+        folder.set_aside([BESIDE])
+    is_new_file = is_same and _hash(request.glacier) not in ("", before["request"].get("outline"))
+    written = dict(before.get("written", {})) if is_same else {}
+    (folder.path / BESIDE).mkdir(parents=True, exist_ok=True)
+    for name, shapes in {OUTLINE: outline, UNSTABLE_FILE: plan.glacier.neighbours}.items():
+        file = folder.path / BESIDE / name
+        is_edited = file.exists() and hash_file(file) != written.get(name)
+        if is_edited and not is_new_file:
+            print(f"your {BESIDE}/{name} stays in use")
+        elif len(shapes):
+            folder.set_aside([f"{BESIDE}/{name}"] if is_edited else [])
+            write_shapes(shapes[["geometry"]], file, driver="GeoJSON")
+            written[name] = hash_file(file)
+
+    # 3. The description comes last, so that a killed call is repeated.
+    chosen = request.source or _name_source(plan)
+    asked = request._replace(source=from_folder(request.source, folder.path))._asdict()
+    asked["outline"] = _hash(request.glacier)
+    if asked["outline"]:
+        asked["glacier"] = Path(request.glacier).name
+    description = {
+        "request": asked,
+        "glacier": _make_entry(plan).model_dump(mode="json", exclude_defaults=True),
+        "archive": from_folder(chosen, folder.path),
+        "outline": plan.glacier.credit,
+        "covered": shapely.to_wkt(_surround(ice), rounding_precision=-1),
+        "written": written,
+    }
+    folder.set_aside([DESCRIPTION])
+    write_json(folder.path / DESCRIPTION, description)
+
+
+def _is_current(request: Request, description: dict[str, Any], folder: Path) -> bool:
+    """Check whether a description answers a request, apart from its spelling."""
+    before = description["request"]
+    if "archive" not in description:  # an earlier release has copied the scenes instead
+        return False
+    covered = shapely.from_wkt(description["covered"])
+    return (
+        from_folder(request.source, folder) == before["source"]
+        and all(_span(getattr(request, n)) == _span(before[n]) for n in ("years", "season"))
+        # A copy of the notebook in another folder does not find a relative file.
+        and _hash(request.glacier) in ("", before["outline"])
+        and _find_ice_beyond([folder, folder / BESIDE], description, covered).empty
+    )
+
+
+def _span(text: str) -> object:
+    """Find the first and the last of some years or days."""
+    parts = re.findall(r"\d{4}|\d\d-\d\d", text)
+    return (parts[0], parts[-1]) if len(parts) > 1 else text
+
+
+def from_folder(source: str, folder: Path) -> str:
+    """Write a source as it is seen from a folder, so that both can be moved together."""
+    key, location = split_source(source)
+    if "://" in location or not Path(location).suffix:
+        return source
+    return f"{key}@" * bool(key) + relative(location, folder)
+
+
+def to_folder(source: str, folder: Path) -> str:
+    """Undo `from_folder`."""
+    key, location = split_source(source)
+    if "://" in location or not Path(location).suffix:
+        return source
+    return f"{key}@" * bool(key) + str((folder / location).resolve())
+
+
+def _name_source(plan: "GlacierPlan") -> str:
+    names = load_catalog().services.scenes or []
+    return next(name for name in names if resolve_source(name) == plan.scenes.source)
+
+
+def _surround(outline: gpd.GeoDataFrame) -> shapely.Geometry:
+    return outline.make_valid().union_all().buffer(LEEWAY).simplify(LEEWAY / 2)
+
+
+def _find_ice_beyond(
+    places: list[Path], description: dict[str, Any], covered: shapely.Geometry
+) -> gpd.GeoDataFrame:
+    """Select the polygons of the user's outline that leave an area."""
+    for file in filter(None, (find_companion(place, OUTLINE) for place in places)):
+        if file.is_dir() or hash_file(file) != description.get("written", {}).get(file.name):
+            ice = read_inventory(file, datetime.now()).to_crs(4326)
+            return ice.loc[ice.intersects(covered) & ~ice.within(covered), ["geometry"]]
+    return gpd.GeoDataFrame(geometry=[], crs=4326)
+
+
+def _make_entry(plan: "GlacierPlan") -> Glacier:
+    """Make the entry of a glacier; as in the paper, its network learns from the last year."""
+    seasons, crs = plan.entry.years.spanned, plan.scenes.grid.crs
+    fields = plan.entry.model_dump() | {"epsg": crs and crs.epsg, "speed": [0, SLOW]}
+    if len(seasons) == 1:
+        fields["pairing"] = {"rule": "interval", "days": WITHIN_SEASON}
+        fields["years"] = {"train": seasons, "validation": seasons}
+    else:
+        fields["pairing"] = {"rule": "annual"}
+        fields["years"] = {"train": seasons[-2:], "validation": seasons[-3:][:2], "annual": seasons}
+    return Glacier.model_validate(fields)

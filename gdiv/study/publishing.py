@@ -1,0 +1,178 @@
+"""Write the products of a study: one folder for each map, and the interactive map of all."""
+
+import html
+import re
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import xarray as xr
+
+from gdiv.base.escaping import key_of
+from gdiv.base.hashes import hash_values
+from gdiv.base.installation import shipped_path
+from gdiv.base.safe_writing import Content
+from gdiv.checks.stake_comparison import compare_with_surveys
+from gdiv.figures.method_names import method_label
+from gdiv.jobs.output_folder import CHECKSUMS, read_sealed, write_outputs
+from gdiv.jobs.outputs import Context
+from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.solving import JOINED, Solved, remove_checkpoints, with_images, write_stack
+from gdiv.maps.export import STORE, create_zarr, north_up
+from gdiv.maps.geotiffs import plan_geotiffs
+from gdiv.maps.product_files import plan_product
+from gdiv.maps.tiled import StoredMap, fits_memory
+from gdiv.maps.years import annual_velocity
+from gdiv.scenes.grid import GRID_MAPPING, with_crs
+from gdiv.scenes.stac_items import NOTICE
+from gdiv.stack.checkpoints import CHECKPOINTS
+from gdiv.study.executed import EMBEDDED_PAGE
+from gdiv.study.study import Study, locking
+
+#: Folders of the maps below ``products`` that differ from the name of their method.
+FOLDERS = {"joint-raft": "raft"}
+INTERACTIVE_MAP = "products/stack/map.html"
+#: Frame of a page in a notebook. JupyterLab shows its text instead if the notebook is not trusted.
+FRAME = (
+    '<iframe title="{title}" style="width: 100%; height: 840px; border: 0" srcdoc="{page}">To see '
+    f"the map, run this cell or trust the notebook, or open {INTERACTIVE_MAP}.</iframe>"
+)
+#: Note of the maps from single pairs.
+UNCHECKED = "this map has no errors or flags, and may be far too slow; quote products/stack"
+
+
+def publish_maps(study: Study, maps: Mapping[str, xr.Dataset], packed: bool = False) -> None:
+    """Write each map to its own folder below ``products``.
+
+    The stack gets the files of ``gdiv stack``. The joint RAFT gets Zarr and GeoTIFFs, also of each
+    year. A map without flags gets only Zarr, since a GeoTIFF holds trusted vectors.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        The study.
+    maps : mapping of str to xarray.Dataset
+        Velocities by the name of their method.
+    packed : bool, optional
+        Store the velocities of the networks as 16-bit integers, which takes half the space.
+    """
+    for method, velocity in maps.items():
+        product = _with_provenance(study, method, velocity)
+        identifier = f"{key_of(study.site.glacier.label)}-{method}"
+        with _publishing(study, f"products/{FOLDERS.get(method, method)}") as replaced:
+            if method == "stack":
+                write_stack(*_describe_stack(study, product), replaced, identifier)
+            else:
+                token = hash_values(study.make_record(""), packed)
+                write_outputs(replaced, _plan_files(product, identifier, packed), token)
+    remove_checkpoints(study.folder)
+
+
+def _with_provenance(study: Study, method: str, velocity: xr.Dataset) -> xr.Dataset:
+    study.use("label")
+    product = velocity.compute() if fits_memory(velocity) else velocity
+    product = with_crs(product.drop_encoding().drop_vars(GRID_MAPPING), study.glacier.crs)
+    # The release that has solved a map decides what its numbers mean.
+    solver = {name: each for name, each in product.attrs.items() if name in ("source", "code")}
+    title = f"Surface velocity of {study.subject}: {method_label(method)}"
+    scenes = " ".join(study.open("all-scenes" if "flags" in product else "cube").scene.values)
+    return product.assign_attrs(study.provenance() | solver, title=title, scenes=scenes)
+
+
+def _describe_stack(study: Study, stack: xr.Dataset) -> tuple[Solved, Context]:
+    """Summarise the stack, and collect what its report shows; a large one is first stored."""
+    masks = study.open("masks")[["glacier", "stable"]].compute()
+    if stack.chunks:  # it exceeds the memory, so it is read tile by tile
+        store = study.folder / CHECKPOINTS / JOINED / STORE
+        solved = Solved.of_store(StoredMap(stack.gdiv.to_zarr(store)), masks.stable.values)
+    else:
+        solved = Solved.of(stack, masks.stable)
+    surveys = compare_with_surveys(stack, study.stakes(), crs=study.glacier.crs)
+    scenes = study.open("scenes")
+    unused = scenes[scenes.offset.isna()]
+    context = Context(
+        name=study.subject,
+        stakes=None if surveys.empty else surveys,
+        left_out=list(zip(unused.id, unused.reason, strict=True)),
+        credits=[f"Scenes: {study.site.source.label} ({study.site.source.licence})", study.note],
+    )
+    cube = study.open("all-scenes").assign(glacier=masks.glacier.variable)
+    return solved, with_images(context, cube, solved)
+
+
+def _plan_files(product: xr.Dataset, identifier: str, packed: bool) -> dict[str, Content]:
+    if "flags" not in product:
+        return {STORE: partial(create_zarr, product.assign_attrs(notes=UNCHECKED), packed=packed)}
+    annual = annual_velocity(product)
+    files = plan_product(product, identifier, packed)
+    files["annual.zarr"] = partial(create_zarr, annual, packed=packed)
+    for year in annual.year.values.tolist():
+        geotiffs = plan_geotiffs(north_up(annual.sel(year=year)))
+        files |= {f"annual/{year}/{name}": write for name, write in geotiffs.items()}
+    return files
+
+
+@contextmanager
+def _publishing(study: Study, subfolder: str) -> Iterator[Replaced]:
+    """Let a block write an output folder, and record each of its files as a result."""
+    (study.folder / subfolder).mkdir(parents=True, exist_ok=True)
+    with locking(study.folder):
+        yield study.results.replaced.within(subfolder)
+        written = read_sealed(study.folder / subfolder / CHECKSUMS)["measures"]
+        for name in (f"{subfolder}/{each}" for each in (*written, CHECKSUMS)):
+            study.results.note(name, study.make_record(name))
+        study.results.retire_answers()
+    print(f"published {subfolder}/")
+
+
+def publish_interactive(study: Study, layout: Any) -> None:
+    """Show a map of hvPlot, and save it as ``products/stack/map.html``, which works offline.
+
+    Parameters
+    ----------
+    study : gdiv.study.study.Study
+        The study.
+    layout : holoviews.Layout
+        The map.
+    """
+    import holoviews as hv
+    from bokeh.embed import file_html
+    from bokeh.layouts import column
+    from bokeh.models.widgets import Div
+    from bokeh.resources import INLINE
+    from IPython.display import display
+
+    title = html.escape(f"Interactive map: {study.subject}")
+    notice = html.escape(NOTICE) if study.synthetic else ""
+    heading = Div(text=f"<b>{title}</b><br>{notice}", disable_math=True)
+    page = file_html(column(heading, hv.render(layout, backend="bokeh")), INLINE, study.subject)
+    # Panel, which hvPlot imports, adds a script of its server that the map does not need.
+    page = re.sub(r'<script src="static/.*?</script>', "", page, flags=re.DOTALL)
+    with study.writing(INTERACTIVE_MAP) as path:
+        path.write_text(page, encoding="utf-8")
+
+    # Unlike Bokeh's own output, a frame also shows when a saved notebook is opened.
+    frame = FRAME.format(title=title, page=page.replace("&", "&amp;").replace('"', "&quot;"))
+    display(
+        {"text/html": frame, "text/plain": INTERACTIVE_MAP},
+        raw=True,
+        metadata={EMBEDDED_PAGE: True},
+    )
+
+
+def find_published(name: str) -> Path:
+    """Find a file of the published study of the Rhone Glacier, which comes with gdiv.
+
+    Parameters
+    ----------
+    name : {"rhone-maps.png", "moving-ice.png", "rhone-scores.csv"}
+        Name of the file.
+
+    Returns
+    -------
+    pathlib.Path
+        Its path.
+    """
+    return shipped_path("published") / name

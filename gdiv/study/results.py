@@ -1,0 +1,165 @@
+"""Write and read each kind of result, in one format."""
+
+import json
+import math
+import sys
+from pathlib import Path
+from typing import Any
+
+import geopandas as gpd
+import pandas as pd
+import xarray as xr
+from tqdm import tqdm
+from zarr.codecs import BloscCodec, Crc32cCodec
+
+from gdiv.base.errors import redacted, requires
+from gdiv.base.escaping import read_csv, write_csv
+from gdiv.base.files import ZARR_ROOT, Location, read_record, relative
+from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.parallel import (
+    count_threads,
+    return_freed_memory,
+    showing_progress,
+    single_blas_thread,
+)
+from gdiv.base.safe_writing import remove, write_json, write_shapes
+from gdiv.scenes.stac_items import Item, dictionary
+from gdiv.study.earlier import migrate
+from gdiv.study.storage import zarr_target
+
+#: Suffixes of the kinds of result, in the order in which they are looked for.
+SUFFIXES = (".zarr", ".csv", ".safetensors", ".json", ".geojson")
+#: Attribute, or column, that marks synthetic results.
+MARK = "synthetic"
+#: Columns read as text, even if all their values look like numbers.
+TEXT_COLUMNS = ("id", "reference", "secondary", "name", "baseline")
+#: Bytes of scenes or pairs that are computed and stored together; a kill loses that work.
+BATCH_BYTES = 2**28
+#: Side of a stored chunk, pixels.
+CHUNK = 1024
+#: Each chunk has a checksum, so that flipped bits are found when it is read.
+CODECS = (BloscCodec(cname="lz4", shuffle="shuffle"), Crc32cCodec())
+_OPTIONS: dict[str, Any] = {"consolidated": False, "zarr_format": 3}
+
+
+def choose_suffix(value: Any) -> str:
+    """Choose the format of a value."""
+    kinds = {xr.Dataset: ".zarr", gpd.GeoDataFrame: ".geojson", pd.DataFrame: ".csv"}
+    other = ".safetensors" if hasattr(value, "state_dict") else ".json"
+    return next((suffix for kind, suffix in kinds.items() if isinstance(value, kind)), other)
+
+
+def read_result(path: Location) -> Any:
+    """Read a lazy dataset, a table, a network, shapes, or the value of a JSON file."""
+    if path.suffix == ".zarr":
+        return migrate(path.stem, xr.open_zarr(**zarr_target(path), consolidated=False))
+    file = Path(str(path))
+    if file.suffix == ".csv":
+        table = read_csv(file, TEXT_COLUMNS).drop(columns=MARK, errors="ignore")
+        dates = [column for column in table if column == "date" or column.endswith("_date")]
+        return migrate(file.stem, table.astype(dict.fromkeys(dates, "datetime64[ns]")))
+    if file.suffix == ".geojson":
+        return gpd.read_file(file)
+    if file.suffix == ".json":
+        return json.loads(file.read_text(encoding="utf-8"))
+    with requires("train", f"reading {file.name}"):
+        from gdiv.raft.weights import load_weights
+    return load_weights(file)[0]
+
+
+def write_file(value: Any, path: Path, card: dict[str, str]) -> None:
+    """Write any result but a dataset. Weights keep the whole `card`, and tables its mark."""
+    if path.suffix == ".csv":
+        write_csv(value.assign(**{MARK: card[MARK]} if MARK in card else {}), path)
+    elif path.suffix == ".geojson":
+        write_shapes(value, path, driver="GeoJSON")
+    elif path.suffix == ".json":
+        write_json(path, value)
+    else:
+        from gdiv.raft.weights import save_weights
+
+        save_weights(value, path, **card)
+
+
+def write_dataset(dataset: xr.Dataset, path: Location, journal: Path, attempt: str) -> None:
+    """Compute and store a dataset; one with lazy scenes or pairs, a batch at a time.
+
+    The `journal` counts the stored ones, so that a call with the same `attempt` resumes. Each chunk
+    is written where it is computed, so on a cluster no pixel passes through this process.
+    """
+    dataset = _arrange(dataset)
+    encoding = {name: {"compressors": CODECS} for name in dataset.variables}
+    target = zarr_target(path) | _OPTIONS
+    axis = next((name for name in ("pair", "scene") if name in dataset.chunks), None)
+    if axis is None:
+        remove(path)
+        with single_blas_thread(), showing_progress(path.stem):
+            dataset.to_zarr(**target, encoding=encoding)
+        return
+
+    # 1. Store all that has no such axis, unless an interrupted call has done so.
+    parts = [name for name, array in dataset.items() if axis in array.dims and array.chunks]
+    progress = read_record(journal)
+    is_resumed = attempt and progress.get("attempt") == attempt and (path / ZARR_ROOT).exists()
+    if not is_resumed:
+        journal.unlink(missing_ok=True)
+        remove(path)
+        template = dataset.assign(dataset.drop_vars(parts).compute().data_vars)
+        template.to_zarr(**target, encoding=encoding, compute=False)
+
+    # 2. A batch has work for every thread, and is small enough to show progress.
+    lazy, total = (
+        dataset[parts].drop_vars(list(dataset.coords), errors="ignore"),
+        dataset.sizes[axis],
+    )
+    batch = max(count_threads(), math.ceil(total * BATCH_BYTES / lazy.nbytes))
+    done = progress["done"] if is_resumed else 0
+    with tqdm(desc=path.stem, total=total, initial=done, unit=axis, file=sys.stdout) as bar:
+        for first in range(done, total, batch):
+            region = {axis: slice(first, min(first + batch, total))}
+            with single_blas_thread():
+                lazy.isel(region).to_zarr(**target, region=region)
+            journal.parent.mkdir(parents=True, exist_ok=True)
+            write_json(journal, {"attempt": attempt, "done": region[axis].stop})
+            bar.update(region[axis].stop - first)
+            return_freed_memory()
+    journal.unlink()
+
+
+def _arrange(dataset: xr.Dataset) -> xr.Dataset:
+    """Give the lazy variables the chunks of the store, and load the coordinates."""
+    dataset = dataset.drop_encoding().assign_attrs({FORMAT_KEY: FORMAT})
+    dataset = dataset.assign_coords(dataset.coords.to_dataset().compute().coords)
+    sizes = {"scene": 1, "pair": 1, "band": 1, "y": CHUNK, "x": CHUNK}
+    lazy = {
+        name: array.variable.chunk({axis: sizes.get(str(axis), -1) for axis in array.dims})
+        for name, array in dataset.items()
+        if array.chunks
+    }
+    return dataset.assign(lazy)
+
+
+def move_links(items: list[Item], folder: Path) -> list[Item]:
+    """Copy STAC items, with their links to local files relative to a folder.
+
+    User names, passwords and queries are removed from all URLs. So are signatures, which are
+    recreated when a link is used.
+    """
+    moved = []
+    for item in map(_without_secrets, items):
+        assets = {}
+        for name, asset in dictionary(item.get("assets")).items():
+            link = dictionary(asset).get("href")
+            if link and isinstance(link, str):
+                moved_link = link if "://" in link else relative(link, folder)
+                assets[name] = asset | {"href": moved_link}
+        moved.append(item | {"assets": assets, "links": []})
+    return moved
+
+
+def _without_secrets(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {key: _without_secrets(each) for key, each in value.items()}
+    if isinstance(value, list):
+        return [_without_secrets(each) for each in value]
+    return redacted(value) if isinstance(value, str) and "://" in value else value

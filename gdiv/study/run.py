@@ -1,0 +1,319 @@
+"""Run the notebooks in their order with papermill, and skip those that are up to date."""
+
+import json
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+from gdiv.base.cluster import use_cluster
+from gdiv.base.errors import StudyError, listed, require_installed
+from gdiv.base.files import read_record, relative
+from gdiv.base.hashes import hash_values
+from gdiv.base.home import expanding_home
+from gdiv.base.installation import OWN_CATALOG, code_hash, environment, shipped_path
+from gdiv.base.parallel import return_freed_memory
+from gdiv.base.safe_writing import locked, write_result
+from gdiv.catalog import load_catalog, own_catalog
+from gdiv.jobs.replaced import Replaced
+from gdiv.scenes.archive import find_items
+from gdiv.scenes.archive_stack import UNREADABLE, ArchiveStack
+from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import most_scenes_of
+from gdiv.study import estimates, naming, opening
+from gdiv.study.executed import DECLARATION, adapt_links, trust_notebook
+from gdiv.study.parameters import change_profile, check_parameter, join_words
+from gdiv.study.records import Folder
+from gdiv.study.storage import choose_storage
+from gdiv.study.study import FIRST, RUNNER, Runner, Study
+
+#: Parameters of every notebook; the command has an option for each.
+COMMON = ("glacier", "profile", "source", "workspace")
+#: Parameter that accepts a long training on the CPU. It changes no result, so it causes no rerun.
+ON_CPU = "train_on_cpu"
+#: Notebook that runs only when it is asked for, and those that train.
+OPTIONAL, TRAINING = "08", ("04", "06")
+
+
+@expanding_home
+def run_study(
+    glacier: str,
+    profile: str = "demo",
+    source: str = "",
+    workspace: str | Path = "",
+    only: str = "",
+    parameters: dict[str, Any] | None = None,
+    *,
+    cluster: str = "",
+    store: str = "",
+    train_on_cpu: bool = False,
+    overwrite: bool = False,
+    notebooks: str | Path = "",
+) -> Path:
+    """Run the notebooks of a study and return its folder.
+
+    A notebook runs if its code or its parameters are new, or if its results are missing, damaged or
+    out of date. The results that it replaces are kept in the subfolder ``replaced``.
+
+    Parameters
+    ----------
+    glacier, profile, source, workspace : str
+        As in `gdiv.begin_study`: any glacier, a key of a profile, the source of the scenes, and the
+        folder.
+    only : str, optional
+        Numbers of notebooks to run, separated by commas, even if they are up to date. Notebook 08
+        runs only if it is named here.
+    parameters : dict, optional
+        Parameters of single notebooks, such as ``{"filter": "none", "years": "2019 2023"}``.
+    cluster : str, optional
+        Address of a Dask scheduler, or ``"local:N"`` for N processes on this machine. If empty, the
+        environment variable ``DASK_SCHEDULER_ADDRESS`` is used if set, otherwise local threads.
+    store : str, optional
+        Location of the datasets, such as ``"s3://bucket/run"``, which workers without access to
+        the folder of the run can use; if empty, its subfolder ``data``.
+    train_on_cpu : bool, optional
+        Accept a training of more than an hour if there is no GPU.
+    overwrite : bool, optional
+        Discard the results that are replaced, unless they have been edited.
+    notebooks : path, optional
+        Folder of your own copies of the notebooks, as from ``gdiv notebooks``.
+
+    Returns
+    -------
+    Path
+        Folder of the run.
+
+    Raises
+    ------
+    CatalogError, StudyError
+        For an unknown glacier, profile, source or parameter, a workspace that is in use or cannot
+        be written to, or a long training without a GPU, before anything runs; and at the first
+        cell that fails.
+    MissingPackageError
+        If a package that the notebooks need is not installed.
+    """
+    require_installed("study", "running notebooks", "papermill", "ipykernel", "hvplot", "torch")
+    every = list_notebooks(Path(notebooks or shipped_path("notebooks")))
+    chosen = _choose(every, only)
+    given = _check_parameters((parameters or {}) | ({ON_CPU: True} if train_on_cpu else {}), every)
+    seasons = (join_words(given.get(name)) for name in ("years", "season"))
+    request = naming.Request(opening.read_glacier(glacier), source, *seasons)
+    folder = opening.choose_folder(request.glacier, profile, source, workspace)
+    load_catalog().pick("profiles", profile)
+    opening.prepare_folder(folder)
+
+    catalog = own_catalog()  # with its full path, since kernels start in the run's folder
+    with (
+        locked(folder),
+        use_cluster(cluster),
+        environment(**{OWN_CATALOG: str(catalog) if catalog else None}),
+    ):
+        replaced = Replaced(folder, overwrite)
+        if FIRST in chosen:
+            opening.settle(request, profile, Folder(replaced))
+        choose_storage(folder, store)
+        study = opening.open_study(request.glacier, profile, source, folder)
+        study.results.replaced = replaced
+        print(study, *study.site.describe_files(), sep="\n")
+
+        steps = [_Step(study, path, request, given, bool(only)) for path in chosen.values()]
+        if any(step.number in TRAINING and step.reason for step in steps):
+            _require_patience(study, given)
+        study.results.retire_answers()
+        for step in steps:
+            step.bring_up_to_date()
+        if replaced.place.exists():
+            print(f"earlier results are kept in {replaced.place}")
+    return folder
+
+
+def list_notebooks(folder: Path) -> dict[str, Path]:
+    """List the notebooks of a folder by their numbers, in order."""
+    found = {path.name[:2]: path for path in sorted(folder.glob("[0-9][0-9]_*.ipynb"))}
+    if not found:
+        raise StudyError(f"{folder} has no numbered notebooks; copy them with: gdiv notebooks DIR")
+    return found
+
+
+def _choose(every: dict[str, Path], only: str) -> dict[str, Path]:
+    wanted = {number.strip().zfill(2) for number in only.split(",") if number.strip()}
+    if only and not (wanted and wanted <= every.keys()):
+        raise StudyError(f"no notebook {only!r}; choose from: {', '.join(every)}")
+    return {n: path for n, path in every.items() if (n in wanted if only else n != OPTIONAL)}
+
+
+def _read_cells(path: Path, tag: str = "") -> list[str]:
+    """Read the code of a notebook, or of its cells with a tag."""
+    cells = [cell for cell in read_record(path).get("cells", []) if cell["cell_type"] == "code"]
+    tagged = (cell for cell in cells if not tag or tag in cell["metadata"].get("tags", []))
+    return ["".join(cell["source"]) for cell in tagged]
+
+
+def _list_parameters(path: Path) -> list[str]:
+    lines = (line for cell in _read_cells(path, "parameters") for line in cell.splitlines())
+    return [match["name"] for match in map(DECLARATION.fullmatch, lines) if match]
+
+
+def _check_parameters(given: Mapping[str, Any], every: dict[str, Path]) -> dict[str, Any]:
+    """Convert parameters that some notebook has, and leave out the empty ones."""
+    names = [name for path in every.values() for name in _list_parameters(path)]
+    names = [name for name in dict.fromkeys(names) if name not in COMMON]
+    if unknown := [name for name in given if name not in names]:
+        raise StudyError(
+            f"no notebook parameter {listed(map(repr, unknown))}; choose from: {', '.join(names)} "
+            "(or use the options --profile, --source, --workspace)"
+        )
+    checked = {name: check_parameter(name, value) for name, value in given.items()}
+    return {name: value for name, value in checked.items() if value is not None}
+
+
+def _require_patience(study: Study, given: dict[str, Any]) -> None:
+    """Announce a long training, or refuse it before any other work; a short one needs no check."""
+    profile = change_profile(study.profile, given)
+    if estimates.estimate_trainings(profile) > estimates.MAX_CPU_SECONDS:
+        device = estimates.choose_training_device(profile, given.get(ON_CPU, False))
+        where = (
+            estimates.describe_training(profile) if device == "cpu" else f"on the GPU ({device})"
+        )
+        print(f"training: {where}")
+
+
+@dataclass(frozen=True)
+class _Step:
+    """One notebook of a run. Its executed copy is a result, made of the results that it saves."""
+
+    study: Study
+    path: Path
+    request: naming.Request
+    given: dict[str, Any]
+    is_forced: bool
+
+    @property
+    def number(self) -> str:
+        return self.path.name[:2]
+
+    @property
+    def name(self) -> str:
+        return f"notebooks/{self.path.name}"
+
+    @property
+    def own(self) -> dict[str, Any]:
+        """The parameters that were given for this notebook."""
+        names = _list_parameters(self.path)
+        return {name: value for name, value in self.given.items() if name in names}
+
+    @property
+    def code(self) -> str:
+        own = {name: value for name, value in self.own.items() if name != ON_CPU}
+        return hash_values(code_hash(), _read_cells(self.path), own)
+
+    @property
+    def reason(self) -> str:
+        """Why the notebook has to run; empty if it is up to date."""
+        results = self.study.results
+        if not results.record(self.name):
+            return "it has not run yet"
+        if results.find_damage(self.name) and results.locate(self.name).exists():
+            return (
+                f"its copy in the run has been edited. That copy is kept, but what runs is "
+                f"{self.path}; to run your own notebooks, name their folder: --notebooks DIR"
+            )
+        if results.record(self.name)["code"] != self.code:
+            return "its code, its parameters or gdiv have changed"
+        if fault := results.find_fault(self.name):
+            return fault.rpartition("; ")[0]
+        if self._has_lost_scenes():
+            return "some scenes could not be downloaded"
+        return "it is asked for" if self.is_forced else ""
+
+    def _has_lost_scenes(self) -> bool:
+        is_remote = self.number == FIRST and self.study.site.source.kind == "stac"
+        return (
+            is_remote
+            and self.study.open("scenes").reason.fillna("").str.startswith(UNREADABLE).any()
+        )
+
+    def bring_up_to_date(self) -> None:
+        """Run the notebook if there is a reason, and print that and its time."""
+        from gdiv.study.kernel import execute_notebook  # loads papermill
+
+        results, reason = self.study.results, self.reason
+        if not reason:
+            print(f"{self.path.stem}: up to date")
+            return
+        is_repeated = bool(results.record(self.name))
+        print(f"{self.path.stem} ...{f' ({reason})' * is_repeated}", flush=True)
+
+        # Only a notebook that is forced computes again what the same code has stored.
+        attempt = hash_values(self.code, time.time()) if self.is_forced else self.code
+        runner = Runner(attempt, results.replaced.name, results.replaced.overwrite)
+        record = {"by": self.number, "code": self.code, "results": {}, "inputs": {}}
+        start = time.perf_counter()
+        return_freed_memory()  # the kernel needs it now
+        (results.path / "notebooks").mkdir(exist_ok=True)
+        try:
+            with (
+                results.writing(self.name, record) as copy,
+                environment(**{RUNNER: json.dumps(runner)}),
+            ):
+                execute_notebook(self.path, Path(str(copy)), results.path, self._common | self.own)
+                record["results"] = self._collect_results(attempt)
+        finally:
+            results.retire_answers()
+        trust_notebook(results.path / self.name)
+        print(f"{self.path.stem}: {time.perf_counter() - start:.0f} s", flush=True)
+
+    @property
+    def _common(self) -> dict[str, str]:
+        """The parameters of all notebooks, with paths as seen from them, so that none is stored."""
+        start, glacier = self.study.folder / "notebooks", self.request.glacier
+        is_file = Path(glacier).suffix and Path(glacier).exists()
+        return {
+            "glacier": relative(Path(glacier).resolve(), start) if is_file else glacier,
+            "profile": self.study.profile_key,
+            "source": naming.from_folder(self.request.source, start),
+            "workspace": opening.OWN_RUN,
+        }
+
+    def _collect_results(self, attempt: str) -> dict[str, Any]:
+        """List what the notebook has saved, and set aside what only its earlier runs have made."""
+        results = self.study.results
+        own = {n: r for n, r in results.records().items() if r["by"] == self.number and r["code"]}
+        own.pop(self.name, None)
+        results.set_aside(name for name, record in own.items() if record["code"] != attempt)
+        return {name: record["hash"] for name, record in own.items() if record["code"] == attempt}
+
+
+def plan_study(glacier: str, profile: str = "demo", source: str = "") -> None:
+    """Print the scenes of a study, and its download, disk, memory and time; no pixel is read."""
+    catalog = load_catalog()
+    chosen = catalog.pick("profiles", profile)
+    if glacier not in catalog.glaciers:
+        naming.plan_by_name(naming.Request(glacier, source), chosen)
+        return
+    site = opening.find_site(glacier, source, opening.choose_folder(glacier, profile, source, ""))
+    if site.is_twin:
+        raise StudyError(
+            f"the scenes of {glacier} are rendered, so there is nothing to search; name a real "
+            "glacier, or choose a source with --source"
+        )
+    items = find_items(site.source, site.glacier, site.glacier.years.seasons)
+    grid = grid_of_items(items, site.source.image, site.glacier)
+    scenes = ArchiveStack(items, site.source, site.glacier, grid, site.guess_ice(grid))
+    table = scenes.table.assign(date=scenes.table.date.dt.strftime("%Y-%m-%d"))
+    print(table[["date", "id", "orbit", "cloud_cover", "verdict", "reason"]].to_string(index=False))
+    estimates.state_costs(scenes, site.glacier, most_scenes_of(site.source), chosen)
+
+
+def copy_notebooks(folder: Path) -> None:
+    """Copy the notebooks and the tutorials; a file that is there already stays."""
+    shipped = shipped_path("notebooks")
+    for source in sorted([*shipped.glob("*.ipynb"), *shipped.glob("tutorials/*.ipynb")]):
+        target, notebook = folder / source.relative_to(shipped), read_record(source)
+        adapt_links(notebook, target.parent)
+        copy = json.dumps(notebook, indent=1).encode()
+        if not target.exists():
+            write_result(target, copy, is_own=lambda _: False)
+        elif target.read_bytes() not in (copy, source.read_bytes()):
+            print(f"kept your {target}, which differs; remove it to get the original")
