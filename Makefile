@@ -16,7 +16,7 @@ STORY := -p steps=300 -p joint_steps=200
 study: $(ENV)/study.ready  ## run the study on the synthetic valley glacier
 	$(RUN)/gdiv run synthetic $(STORY) $(OPTIONS)
 
-real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys, and Zmutt (73 MB), and run the study
+real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
 
 data: $(ENV)/study.ready  ## download all real data of the tests and benches (165 MB)

@@ -11,6 +11,7 @@ dependencies:
   - bokeh>=3.8
   - cartopy>=0.24
   - charset-normalizer>=3.4
+  - click>=8.1.8
   - dask>=2025.1
   - distributed>=2025.1
   - filelock>=3.25

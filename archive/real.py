@@ -4,7 +4,6 @@
 STAC items in a file, so they need no server. A repeated call resumes.
 """
 
-import argparse
 import shutil
 import sys
 from pathlib import Path
@@ -13,18 +12,16 @@ from scenes import write_real_scenes
 
 import gdiv
 from gdiv import command
-from gdiv.base.errors import FixableError
 from gdiv.base.safe_writing import replacing, write_json
 from gdiv.checks.real_sample import NOTE, STAKES
-from gdiv.study.runner.run import notebooks
 
 __all__ = ["describe_scenes", "main"]
 
 GLACIER = "rhone"
 #: Source of the catalog whose names of assets the items have.
 SOURCE = "earth-search-l1c"
-#: Parameters of the published study, by the notebook that accepts them.
-PARAMETERS = {"03": "-p all_years=true", "09": "-p second=zmutt -p other=argentiere"}
+#: The paper's RAFT learns from all years, as the joint RAFT does.
+PARAMETERS = ("-p", "all_years=true")
 RUNS = Path("runs")
 SCENES, WORKSPACE = RUNS / "real-scenes", RUNS / "real"
 
@@ -45,21 +42,13 @@ def describe_scenes(sample: Path, folder: Path) -> Path:
 
 def main(options: list[str]) -> int:
     """Run the command line."""
-    parser = argparse.ArgumentParser(add_help=False)
-    parser.add_argument("--only", default="")
-    try:
-        chosen = notebooks(parser.parse_known_args(options)[0].only)
-    except FixableError as error:
-        sys.exit(f"gdiv: {error}")
     if status := command.main(["sample", "--real", GLACIER, str(SCENES)]):
         return status
     items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
     if not items.with_name(STAKES).exists():
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
     words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--workspace", str(WORKSPACE)]
-    for notebook in chosen:
-        words += PARAMETERS.get(notebook.name[:2], "").split()
-    words += options
+    words += [*PARAMETERS, *options]
     print("gdiv", *words, flush=True)
     return command.main(words)
 
