@@ -331,9 +331,7 @@ def add_run_options(command: argparse.ArgumentParser) -> None:
         "where to store the datasets, such as s3://bucket/run, for workers without access to "
         "the folder of the run; default in that folder",
     )
-    command.add_argument(
-        "--serial", action="store_true", help="run one notebook at a time, which takes less memory"
-    )
+    _add_text(command, "--notebooks", "DIR", "run your own copies, as from gdiv notebooks")
     command.add_argument(
         "--train-on-cpu",
         action="store_true",
