@@ -13,9 +13,9 @@ from local_archive import judge
 from places import ROOT, file_source, glacier_with_twin
 from real_sets import need_set
 from texture_pairs import make_clean_pairs
+from tiny_study import TinyStudy
 
-from gdiv.command import main
-from gdiv.command.entry import COLLECTIONS
+import gdiv
 from gdiv.scenes import access, archive, downloads, outlines, rasters
 from gdiv.scenes.archive_cube import load_cube
 from gdiv.scenes.by_place import grid_of_items
@@ -53,11 +53,6 @@ def own_signatures(tmp_path_factory):
     os.environ["JUPYTER_DATA_DIR"] = str(tmp_path_factory.mktemp("jupyter"))
 
 
-def pytest_addoption(parser):
-    """Add the option of tests/study/runner/test_steps.py."""
-    parser.addoption("--record-steps", action="store_true", help="record the numbers of each step")
-
-
 def pytest_itemcollected(item):
     """Mark the tests that `make test` leaves out."""
     markers = {marker.name for marker in item.iter_markers()}
@@ -80,7 +75,7 @@ def pytest_collection_modifyitems(items):
 def pytest_collection_finish():
     """Keep the garbage collector from searching all modules and tests again and again."""
     gc.freeze()
-    gc.set_threshold(*COLLECTIONS)
+    gc.set_threshold(5000, 10, 100)
 
 
 @pytest.hookimpl(optionalhook=True)
@@ -217,13 +212,16 @@ def clean_pairs():
     return make_clean_pairs()
 
 
+@pytest.fixture
+def tiny(tmp_path):
+    """A study in miniature that has not run yet."""
+    return TinyStudy(tmp_path / "project")
+
+
 @pytest.fixture(scope="session")
 def smoke(tmp_path_factory):
-    """The smoke profile, run once by the command."""
-    folder = tmp_path_factory.mktemp("study")
-    command = ["run", "synthetic", "--profile", "smoke", "--workspace", str(folder)]
-    assert main(command) == 0
-    return folder
+    """The smoke profile, run once with papermill."""
+    return gdiv.run_study("synthetic", "smoke", workspace=tmp_path_factory.mktemp("study"))
 
 
 @pytest.fixture(scope="session")

@@ -1,6 +1,7 @@
-"""Notebooks 01 to 04 in miniature: the real bookkeeping, with results that state their inputs."""
+"""A study in miniature: gdiv's own bookkeeping, and notebooks whose results state their inputs."""
 
 import json
+from contextlib import chdir
 from pathlib import Path
 from unittest import mock
 
@@ -14,13 +15,8 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.base.installation import environment
-from gdiv.base.safe_writing import write_json
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
-from gdiv.study import story
-from gdiv.study.runner import run
-from gdiv.study.stored.results import find_result
-from gdiv.study.stored.workspace import JOURNAL, read_journal
 
 TRANSFORM = rasterio.transform.from_origin(340000, 5090000, 10, 10)
 GLACIER = {
@@ -35,71 +31,104 @@ GLACIER = {
     "years": {"train": [2020, 2021], "validation": [2020, 2021]},
 }
 #: The inputs that can change; no result uses the last.
-INPUTS = ("pixels", "outline", "dem", "max_pairs", "train_steps", "country")
-#: The results in their order, and those that each is made of.
-MADE_OF = {
-    "items": (),
-    "scenes": ("items",),
-    "cube": ("items", "scenes"),
-    "pairs": ("cube",),
-    "joint-labels": ("cube",),
-    "paper-labels": ("pairs",),
-    "history": ("paper-labels",),
+INPUTS = ("pixels", "outline", "max_pairs", "train_steps", "country")
+#: The further parameters and the code of each notebook.
+NOTEBOOKS = {
+    "01": (
+        ["years", "season"],
+        """
+study = gdiv.begin_study(glacier, profile, source, workspace, years, season)
+study.save("items", gdiv.find_items(study.source, study.glacier, [2020, 2021]))
+study.save("scenes", table(f"area {study.outline().area.sum():.0f}"))
+""",
+    ),
+    "02": (
+        [],
+        """
+study = gdiv.open_study(glacier, profile, source, workspace, "02")
+study.save("cube", dataset(f"pixel {read_pixel(study)}, {read_text_of(study, 'scenes')}"))
+study.save("pairs", table(f"{study.setting('max_pairs')} pairs, {read_text_of(study, 'cube')}"))
+""",
+    ),
+    "03": (
+        ["filter"],
+        """
+study = gdiv.open_study(glacier, profile, source, workspace, "03")
+chosen = study.setting("filter", filter)
+study.save("paper-labels", dataset(f"filter {chosen}, {read_text_of(study, 'pairs')}"))
+""",
+    ),
+    "04": (
+        ["steps", "train_on_cpu"],
+        """
+study = gdiv.open_study(glacier, profile, source, workspace, "04")
+text = f"{study.setting('steps', steps)} steps, {read_text_of(study, 'paper-labels')}"
+study.save("history", table(text))
+with study.writing("index.html") as page:
+    page.write_text(text)
+""",
+    ),
 }
-NUMBERS = ("01", "02", "03", "04")
+NUMBERS = tuple(NOTEBOOKS)
+IMPORTS = "import gdiv\nfrom tiny_study import dataset, read_pixel, read_text_of, table"
+
+
+def table(text):
+    return pd.DataFrame({"text": [text]})
+
+
+def dataset(text):
+    layers = {"v": (("y", "x"), np.ones((2, 2)))}
+    return xr.Dataset(layers, {"y": [15.0, 5.0], "x": [5.0, 15.0]}, {"text": text})
 
 
 def read_text_of(study, name):
     """The inputs that a stored result states."""
-    value = study.open(name)
-    return value[0]["text"] if name == "items" else str(np.ravel(value.text)[0])
+    return str(np.ravel(study.open(name).text)[0])
 
 
-def _read_own_input(study, name):
-    if name == "items":
-        return _read_pixel(_search(study))
-    if name == "cube":
-        return _read_pixel(study.open("items"))
-    if name == "scenes":
-        return round(study.outline().area.sum())
-    if name == "joint-labels":
-        return np.nanmax(study.elevation_on(study.grid))
-    return {"pairs": study.profile.max_pairs, "history": study.profile.train_steps}.get(name)
-
-
-def _search(study):
-    return gdiv.find_items(study.scene_source(), study.glacier, study.seasons)
-
-
-def _read_pixel(items):
-    with rasterio.open(items[0]["assets"]["image"]["href"]) as file:
+def read_pixel(study):
+    with rasterio.open(study.open("items")[0]["assets"]["image"]["href"]) as file:
         return file.read(1)[0, 0]
 
 
-def _make(study, name):
-    parents = " ".join(read_text_of(study, each) for each in MADE_OF[name])
-    text, result = f"{name}({_read_own_input(study, name)} {parents})", find_result(name)
-    if result.kind == "items":
-        return [item | {"text": text} for item in _search(study)]
-    if result.kind == "table":
-        return pd.DataFrame([dict.fromkeys(result.content, 0) | {"text": text}])
-    layers = dict.fromkeys(result.content, (("y", "x"), np.ones((2, 2))))
-    return xr.Dataset(layers, {"y": [15.0, 5.0], "x": [5.0, 15.0]}, {"text": text})
+def write_notebook(path, parameters, *codes):
+    """Write a notebook with some further parameters, and a cell for each code."""
+    names = ("glacier", "profile", "source", "workspace", *parameters)
+    sources = ["\n".join(f'{name}: str = ""' for name in names), *codes]
+    empty = {"cell_type": "code", "metadata": {}, "outputs": [], "execution_count": None}
+    cells = [empty | {"id": f"cell-{n}", "source": code} for n, code in enumerate(sources)]
+    cells[0]["metadata"] = {"tags": ["parameters"]}
+    kernel = {"name": "python3", "display_name": "Python", "language": "python"}
+    notebook = {"cells": cells, "metadata": {"kernelspec": kernel}}
+    path.write_text(json.dumps(notebook | {"nbformat": 4, "nbformat_minor": 5}))
+
+
+def execute_cells(path, parameters):
+    """Execute a notebook in this process, and return its variables."""
+    first, *others = json.loads(path.read_text())["cells"]
+    variables = {}
+    exec("".join(first["source"]), variables)
+    variables |= parameters
+    for cell in others:
+        exec("".join(cell["source"]), variables)
+    return variables
 
 
 class TinyStudy:
-    """A project with scenes, an outline, a catalog and the folder of a run."""
+    """A project with scenes, an outline, a catalog, notebooks and the folder of a run."""
 
     def __init__(self, root, **values):
         self.root, self.workspace = Path(root), "run"
         self.values = dict.fromkeys(INPUTS, 1) | values
-        for folder in (self.root / "scenes", self.folder):
-            folder.mkdir(parents=True)
-        self._write_image(self.root / "scenes" / "20210801.tif", 0)
+        for folder in ("scenes", "notebooks"):
+            (self.root / folder).mkdir(parents=True)
+        self._write_image("20210801.tif", 0)
         for name in INPUTS:
             self.change(name, self.values[name])
-        folder = self.root / "scenes"
-        write_items(folder, describe_scenes(Folder(folder)))
+        write_items(self.root / "scenes", describe_scenes(Folder(self.root / "scenes")))
+        for number in NUMBERS:
+            self.edit(number)
 
     @property
     def folder(self):
@@ -113,15 +142,23 @@ class TinyStudy:
     def catalog(self):
         return environment(GDIV_CATALOG=str(self.root / "catalog.yaml"))
 
-    def _write_image(self, path, value):
-        write_geotiff(path, np.full((96, 96), 2000 + value, np.uint16), 32632, TRANSFORM)
+    def notebook(self, number):
+        return self.root / "notebooks" / f"{number}_tiny.ipynb"
+
+    def edit(self, number, old="", new="", then=""):
+        """Write a notebook with one text replaced, and `then` a further cell."""
+        parameters, code = NOTEBOOKS[number]
+        assert old in code
+        write_notebook(self.notebook(number), parameters, IMPORTS, code.replace(old, new), then)
+
+    def _write_image(self, name, value):
+        pixels = np.full((96, 96), 2000 + value, np.uint16)
+        write_geotiff(self.root / "scenes" / name, pixels, 32632, TRANSFORM)
 
     def change(self, name, value):
         self.values[name] = value
         if name == "pixels":
-            self._write_image(self.root / "scenes" / "20200801.tif", value)
-        elif name == "dem":
-            self._write_image(self.folder / "dem.tif", value)
+            self._write_image("20200801.tif", value)
         elif name == "outline":
             ice = shapely.box(6.939, 45.939, 6.942 + value / 1000, 45.943)
             (self.root / "ice.geojson").write_text(shapely.to_geojson(ice))
@@ -132,37 +169,31 @@ class TinyStudy:
             entries = {"glaciers": {"tiny": glacier}, "profiles": {"tiny": profile}}
             (self.root / "catalog.yaml").write_text(yaml.safe_dump(entries))
 
-    def begin(self, number, **parameters):
+    def begin(self, number=""):
+        """Open the study as a notebook does, or without a number as a program."""
         with self.catalog():
-            return story.begin_notebook(number, self.common | parameters)
+            return gdiv.open_study(**self.common, notebook=number)
 
-    def by_hand(self, number, **parameters):
-        with self.catalog(), mock.patch("gdiv.study.study.Study._find_unread", return_value=[]):
-            study = self.begin(number, **parameters)
-            study = study.with_settings(steps=parameters.get("steps", ""))
-            for name in MADE_OF:
-                if find_result(name).maker == number:
-                    study.save(name, _make(study, name))
-            if number == "02":
-                study.record("pairs.train", study.profile.max_pairs)
+    def by_hand(self, *numbers, **parameters):
+        """Run notebooks as a reader does, and return the study of the last."""
+        with self.catalog():
+            runs = [execute_cells(self.notebook(n), self.common | parameters) for n in numbers]
+        return runs[-1]["study"]
 
-    def run(self, only="", **parameters):
+    def run_in_kernels(self, **options):
+        with self.catalog():
+            gdiv.run_study(**self.common | {"notebooks": self.root / "notebooks"} | options)
+
+    def run(self, only="", parameters=None, **options):
         """Call `gdiv.run_study` without kernels, and return the numbers that it has executed."""
-        executed, every = [], run.notebooks
+        executed = []
 
-        def execute(path, folder, given):
-            executed.append(path.name[:2])
-            (journal := self.root / "journal").write_text("")
-            with environment(**{JOURNAL: str(journal)}):
-                self.by_hand(path.name[:2], **given | self.common)
-            write_json(folder / "notebooks" / path.name, json.loads(path.read_bytes()))
-            return 1.0, read_journal(journal, "read"), read_journal(journal, "wrote")
+        def execute(source, copy, parameters, resources, **_):
+            executed.append(Path(source).name[:2])
+            Path(copy).write_text(Path(source).read_text())
+            with chdir(resources["metadata"]["path"]):
+                execute_cells(Path(source), parameters)
 
-        with (
-            self.catalog(),
-            mock.patch.object(run, "notebooks", lambda only="": every(only or ",".join(NUMBERS))),
-            mock.patch("gdiv.study.runner.notebook.run_notebook", execute),
-            mock.patch("gdiv.study.runner.notebook.prepare_for_jupyter"),
-        ):
-            gdiv.run_study(**self.common, only=only, parameters=parameters, serial=True)
+        with mock.patch("papermill.execute_notebook", execute):
+            self.run_in_kernels(only=only, parameters=parameters, **options)
         return executed
