@@ -24,11 +24,11 @@ from gdiv.figures.style import (
 )
 
 #: Height of a map below which a row is wrapped, and above which it is not enlarged; inches.
-LOWEST, HIGHEST = 0.8, 4.8
+LOWEST, HIGHEST = 1.5, 4.8
 #: Most maps in a row.
 LONGEST = 6
 #: Size of the titles in points, their letters per inch, and the height of a line in inches.
-FONT, LETTERS, LINE = 8, 15, 0.14
+FONT, LETTERS, LINE = 8, 13, 0.14
 #: Room for the margins and a title of the whole figure, inches.
 HEAD = 0.45
 #: Pixels along the longer side of a panel.
