@@ -10,7 +10,7 @@ from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.pixels.arrays import Flow, Image, Mask, Series
-from gdiv.pixels.contrast import quick_contrast
+from gdiv.pixels.contrast import local_contrast
 from gdiv.scenes.masks import ice_window
 from gdiv.scenes.shifts import measure_shift
 
@@ -106,7 +106,7 @@ def score_on_unseen(
 
 def _align(scenes: xr.DataArray, stable: Mask, is_seen: Mask) -> Image:
     """Compute the contrast of each scene, and shift it to the others if it has stable ground."""
-    images = np.stack([quick_contrast(scene.values, SIGMA) for scene in scenes])
+    images = np.stack([local_contrast(scene.values, SIGMA) for scene in scenes])
     if not stable.any():
         return images
     common = _average(images[is_seen])

@@ -1,15 +1,13 @@
-"""Labels and colours of the methods; tables read them without loading Matplotlib."""
+"""Labels of the methods; tables read them without loading Matplotlib."""
 
-#: Colour of the baseline, and of an unknown name.
-GREY = "#777777"
-#: Label and colour by the name that results have in their attribute or column ``matcher``.
+#: Labels by the name that results have in their attribute ``matcher``.
 METHODS = {
-    "paper-raft": ("RAFT, paper's method", "#332288"),
-    "paper-horn-schunck": ("Horn-Schunck, paper's method", "#44AA99"),
-    "untrained": ("RAFT, joint, untrained", "#999933"),
-    "joint-raft": ("RAFT, joint", "#AA4499"),
-    "stack": ("Stack", "#117733"),
-    "zero": ("zero motion", GREY),
+    "paper-raft": "RAFT, paper's method",
+    "paper-horn-schunck": "Horn-Schunck, paper's method",
+    "untrained": "RAFT, joint, untrained",
+    "joint-raft": "RAFT, joint",
+    "stack": "Stack",
+    "zero": "zero motion",
 }
 
 
@@ -27,20 +25,4 @@ def method_label(name: str) -> str:
         The label. A remark after a comma is kept, as is an unknown name.
     """
     known, comma, remark = name.partition(",")
-    return METHODS[known][0] + comma + remark if known in METHODS else name
-
-
-def method_colour(name: str) -> str:
-    """Find the colour of a method for figures.
-
-    Parameters
-    ----------
-    name : str
-        Name of the method, such as ``"joint-raft"``.
-
-    Returns
-    -------
-    str
-        ``"#RRGGBB"``; grey for an unknown name.
-    """
-    return METHODS[name][1] if name in METHODS else GREY
+    return METHODS[known] + comma + remark if known in METHODS else name

@@ -75,7 +75,7 @@ def publish_page(study: Study, scores: pd.DataFrame, picture: bytes | None = Non
         The answer of the study: the map to quote, and its mean speed.
     """
     report, summary = (study.read_file(f"{STACK}/{name}") for name in (REPORT, "summary.json"))
-    claims = _list_answer(json.loads(summary)) | _list_scores(scores)
+    claims = list_answer(json.loads(summary)) | _list_scores(scores)
     with study.writing(CLAIMS) as path:
         path.write_text(json.dumps(claims, indent=1, ensure_ascii=False), encoding="utf-8")
 
@@ -108,7 +108,8 @@ def _show_scores(scores: pd.DataFrame, notes: list[str], picture: bytes | None) 
     )
 
 
-def _list_answer(summary: dict[str, Any]) -> dict[str, Any]:
+def list_answer(summary: dict[str, Any]) -> dict[str, Any]:
+    """List the claims on the map to quote, from the summary of the stack."""
     values = {} if summary.get("verdict") else dict(summary.get("trusted_ice", {}))
     if "below" in values:  # the speeds of still ice are noise
         values |= dict.fromkeys(("speed", "error", "fast"))

@@ -1,55 +1,20 @@
-"""Rows of maps, and the graph of the speed at the stakes."""
+"""Rows of maps and of scenes."""
 
 import numpy as np
+import pandas as pd
 import pytest
 import xarray as xr
-from figure_data import legend_of, make_map, make_outline, make_stake_table, make_stakes, titles_of
+from figure_data import make_map, make_velocity, titles_of
 
-from gdiv.figures import plot_mosaics, plot_stakes
-from gdiv.figures.comparisons import plot_speed_row
-from gdiv.study.published import paper_stakes
+from gdiv.figures import plot_maps, plot_scenes
 
 
-def test_stakes_show_the_difference_from_the_measured_speed_of_every_method():
-    table = make_stake_table()
-    figure = plot_stakes(table)
-    (axis,) = figure.axes
-    assert axis.get_ylabel() == "estimated − measured (m/yr)"
-    assert legend_of(figure) == ["RAFT, joint", "Stack"]
-    labels = [label.get_text() for label in axis.get_xticklabels()]
-    assert labels == ["A\n10.0", "B\n20.0"]
-    bars, joint, _, stack = axis.collections
-    joint, stack = joint.get_offsets(), stack.get_offsets()
-    lengths = [np.ptp(segment[:, 1]) for segment in bars.get_segments()]
-    assert lengths == [2, 4], "error bars of one sigma in both directions"
-    assert joint[:, 1].tolist() == [-1, 1]
-    assert stack[:, 1].tolist() == [0, 0]
-    assert joint[0, 0] < stack[0, 0], "points of one stake lie side by side"
-
-
-def test_the_stakes_of_the_paper_are_drawn_beside_ours_on_the_same_scale():
-    figure = plot_stakes(make_stake_table(), paper_stakes())
-    ours, paper = figure.axes
-    assert "real" in paper.get_title("left")
-    assert ours.get_ylim() == paper.get_ylim()
-    assert paper.collections[-1].get_offsets()[-1, 1] == pytest.approx(29.97 - 40.43)
-    handles = figure.legends[0].legend_handles
-    shapes = {handle.get_paths()[0].vertices.tobytes() for handle in handles}
-    assert len(shapes) == len(handles) == 4, "methods can be distinguished without colour"
-
-
-def test_names_of_stakes_are_not_read_as_mathematics():
-    name = r"$\frac$"
-    figure = plot_stakes(make_stake_table().replace("A", name))
-    figure.canvas.draw()
-    assert figure.axes[0].get_xticklabels()[0].get_text().startswith(r"\$\frac\$")
-
-
-@pytest.mark.parametrize(("shape", "rows"), [((90, 40), 1), ((40, 40), 1), ((10, 40), 3)])
+@pytest.mark.parametrize(("shape", "rows"), [((90, 40), 1), ((40, 40), 2), ((10, 40), 6)])
 def test_maps_share_a_linear_scale_and_their_titles_stay_apart(shape, rows):
     speed = xr.DataArray(np.ones(shape), {"y": -np.arange(shape[0]), "x": np.arange(shape[1])})
-    titles = [f"Horn-Schunck, paper's method\nerror {n}.0 m/yr" for n in range(6)]
-    figure = plot_speed_row(dict.fromkeys(titles, speed), 100)
+    titles = [f"paper-horn-schunck, {year}" for year in range(2016, 2022)]
+    velocity = xr.Dataset({"vx": speed, "vy": speed})
+    figure = plot_maps(dict.fromkeys(titles, velocity), speed > 0, 100)
     figure.canvas.draw()
     axes = [axis for axis in figure.axes if axis.images]
     assert {axis.images[0].norm(25) for axis in axes} == {0.25}
@@ -58,15 +23,23 @@ def test_maps_share_a_linear_scale_and_their_titles_stay_apart(shape, rows):
     assert [box.count_overlaps(boxes) for box in boxes] == [1] * 6
 
 
-IMAGE = np.random.default_rng(0).normal(size=(40, 40))
+def test_only_the_ice_is_shown_and_sets_a_limit_that_was_too_low():
+    velocity = make_velocity()
+    (picture,) = plot_maps({"stack": velocity}, velocity.vx < 15, max_speed=1).axes[0].images
+    assert picture.get_array().count() == (velocity.vx < 15).sum()
+    assert picture.norm.vmax == pytest.approx(np.hypot(15, 7.5), rel=0.05)
 
 
-def test_mosaics_follow_the_scene_and_its_stakes():
-    speeds = {"joint-labels": make_map(), "joint-raft": make_map()}
-    figure = plot_mosaics(speeds, make_stakes(), make_outline(), IMAGE, 50)
-    assert titles_of(figure.axes[:3]) == ["scene and stakes", "Labels, joint", "RAFT, joint"]
-    first, _ = figure.axes[0].collections[-1].get_offsets().tolist()
-    assert first == pytest.approx([340_150, 5_089_800], abs=1)
-    for no_stakes in (None, make_stakes()[:0]):
-        figure = plot_mosaics(speeds, no_stakes, make_outline(), IMAGE, 50)
-        assert titles_of(figure.axes[:1]) == ["scene"]
+def test_a_stake_has_the_colour_of_its_surveyed_speed():
+    velocity = make_velocity()
+    sites = pd.DataFrame({"x": [340_150.0], "y": [5_089_800.0], "speed": [12.0]})
+    axis = plot_maps({"stack": velocity}, velocity.vx >= 0, 50, sites).axes[0]
+    (circles,) = axis.collections
+    assert circles.get_offsets().tolist() == [[340_150, 5_089_800]]
+    assert circles.to_rgba(circles.get_array()[0]) == axis.images[0].to_rgba(12.0)
+
+
+def test_titles_of_scenes_are_not_read_as_mathematics():
+    figure = plot_scenes({r"$\frac$": make_map()})
+    figure.canvas.draw()
+    assert titles_of(figure.axes) == [r"\$\frac\$"]

@@ -1,46 +1,11 @@
 """Figures of the methods at work."""
 
 import numpy as np
-import pandas as pd
 import pytest
 from dask.diagnostics.profile import TaskData
-from figure_data import legend_of, titles_of
+from figure_data import titles_of
 
-from gdiv.figures import plot_learning, plot_pyramid, plot_schedule, plot_tiles
-
-
-@pytest.fixture(scope="module")
-def samples():
-    """Three pairs of images, each with its labels."""
-    return np.random.default_rng(0).normal(size=(3, 2, 2, 32, 32))
-
-
-def test_tiles_state_their_difference(samples):
-    predictions = [flow + np.array([3.0, 4.0])[:, None, None] for _, flow in samples]
-    figure = plot_tiles(samples, predictions, factor=2.0, max_speed=20)
-    *panels, speed, difference = figure.axes
-    titles = [axis.get_title() for axis in panels[:4]]
-    assert titles == ["secondary − reference", "Horn-Schunck (label)", "RAFT", "difference"]
-    stated = [axis.get_xlabel() for axis in panels[3::4]]
-    assert stated == ["RMS 10.00 m/yr"] * 3
-    assert speed.get_xlabel() == "speed (m/yr)"
-    assert difference.get_xlabel() == "difference (m/yr)"
-    shown = panels[3].images[0].get_array()
-    assert np.allclose(shown, 10), "the length of the difference, in m/yr"
-
-
-def test_learning_curves_have_logarithmic_scales_and_baselines():
-    history = pd.DataFrame(
-        {"network": ["a", "a", "b", "b"], "step": [1, 2] * 2, "loss": 0.5, "validation": 0.2}
-    )
-    figure = plot_learning(history, {"zero motion": 1.0})
-    left, right = figure.axes
-    assert left.get_yscale() == right.get_yscale() == "log"
-    assert left.get_ylabel() == "training loss (px)"
-    assert right.get_ylabel() == "distance from labels on\nvalidation tiles (px)"
-    assert left.get_xlabel() == right.get_xlabel() == "training step"
-    assert all(tick.is_integer() for tick in left.get_xticks())
-    assert legend_of(figure) == ["a", "b", "zero motion"]
+from gdiv.figures import plot_pyramid, plot_schedule
 
 
 def test_tasks_are_bars_in_the_row_of_their_thread():

@@ -4,9 +4,9 @@ import geopandas as gpd
 import pandas as pd
 import pytest
 import shapely
-from figure_data import legend_of, make_map, make_outline, make_stakes, titles_of
+from figure_data import make_map, make_outline, make_stakes, titles_of
 
-from gdiv.figures import plot_images, plot_pair_network, plot_site, plot_timeline
+from gdiv.figures import plot_site, plot_timeline
 
 
 @pytest.mark.slow
@@ -49,29 +49,9 @@ def test_the_timeline_has_one_panel_per_season_and_short_reasons():
     assert len(plot_timeline(scenes[:1]).axes[0].get_xticks()) >= 2, "also for a single day"
 
 
-def test_images_are_titled_by_their_names():
-    data = make_map()
-    figure = plot_images(data, reference=data.values, local_contrast=data.values)
-    assert titles_of(figure.axes) == ["reference", "local contrast"]
-
-
 @pytest.mark.slow
 def test_names_of_the_site_are_not_read_as_mathematics():
     data, name = make_map(), r"$\frac$"
     figure = plot_site(data.values, data, make_outline(), make_stakes().assign(name=name), name)
     figure.canvas.draw()
     assert figure.axes[0].get_title("left") == r"\$\frac\$"
-
-
-def test_the_network_has_one_row_per_orbit_and_counts_used_pairs():
-    scenes = pd.DataFrame(
-        {"id": list("abcd"), "date": pd.to_datetime(["2020-07-01", "2020-08-01"] * 2)}
-        | {"orbit": [65, 65, 108, 108], "verdict": ["use"] * 3 + ["drop"]}
-    )
-    pairs = pd.DataFrame(
-        {"reference": ["a", "a"], "secondary": ["b", "c"], "set": ["train", "validation"]}
-        | {"verdict": ["use", "drop"]}
-    )
-    (axis,) = plot_pair_network(scenes, pairs).axes
-    assert [label.get_text() for label in axis.get_yticklabels()] == ["orbit 65", "orbit 108"]
-    assert legend_of(axis) == ["train (1 pair)", "validation (0 pairs)", "dropped pairs"]
