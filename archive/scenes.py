@@ -14,7 +14,7 @@ import shapely
 
 from gdiv.catalog import Glacier, Profile
 from gdiv.scenes.grid import study_grid
-from gdiv.twin.scenes import render_twin
+from gdiv.twin.rendering import render_twin
 
 __all__ = ["describe_collection", "write_outline", "write_real_scenes", "write_twin_scenes"]
 

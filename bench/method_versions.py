@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import NamedTuple
 
 from code_identity import digest, hash_code, hash_settings
-
 from gdiv.study.runner.freshness import VERSIONS
 
 __all__ = ["METHODS", "ROOT", "find_owner", "identify_methods"]
@@ -37,7 +36,7 @@ METHODS = {
     "joint": Method("8", "raft/joint_* raft/planes.py", "stack training"),
     "registration": Method(
         "",
-        """stack/scenes.py stack/covers.py stack/lakes.py stack/pairing.py stack/seasons.py
+        """stack/scene_contrast.py stack/covers.py stack/lakes.py stack/pairing.py stack/seasons.py
         stack/preparation.py stack/registration.py stack/drift.py stack/layout.py""",
     ),
     "stack": Method("6", "stack/* pixels/tracing.py", "registration maps"),

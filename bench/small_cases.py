@@ -37,8 +37,8 @@ from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
 from gdiv.scenes.grid import study_grid
+from gdiv.twin.rendering import render_acquisitions
 from gdiv.twin.sample_pair import ACQUISITIONS, GLACIER
-from gdiv.twin.scenes import render_acquisitions
 from gdiv.twin.tongues import Tongue
 from gdiv.twin.truth import read_truth
 

@@ -24,7 +24,7 @@ from gdiv.stack.pairing import choose_pairs
 from gdiv.stack.preparation import Problem, prepare_block, to_contrast
 from gdiv.stack.product import describe_problem
 from gdiv.stack.registration import find_registration
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 
 __all__ = ["Peer", "match_summers"]
 

@@ -21,7 +21,7 @@ from gdiv.scenes.archive_cube import load_cube
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
-from gdiv.twin.scenes import render_twin
+from gdiv.twin.rendering import render_twin
 
 # pytest-socket stops this process from using the network; these stop GDAL and the kernels.
 for name in ("http_proxy", "https_proxy", "GDAL_HTTP_PROXY"):

@@ -26,7 +26,7 @@ from gdiv.stack.pairing import at_most, choose_pairs
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import describe_problem
 from gdiv.stack.registration import find_registration
-from gdiv.stack.scenes import Brightness, prepare_scenes
+from gdiv.stack.scene_contrast import Brightness, prepare_scenes
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.
 SHOWN = 144

@@ -21,7 +21,7 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import PATCH, WINDOW, Numbers
 from gdiv.pixels.compilation import compile_kernel
 from gdiv.pixels.contrast import Neighbourhoods
-from gdiv.stack.scenes import Integers
+from gdiv.stack.scene_contrast import Integers
 
 #: Time within which scenes form one frame, intervals. Ice at ten pixels blurs by one.
 MERGED = 0.1

@@ -24,7 +24,7 @@ from gdiv.stack.averaging import Periods
 from gdiv.stack.one_block import Block
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import SolvedStack, with_crs_of
-from gdiv.stack.scenes import Integers, Scenes
+from gdiv.stack.scene_contrast import Integers, Scenes
 from gdiv.stack.settings import Settings
 
 #: Width of the margin of the ice that frames leave out, since its edge stays in place; pixels.

@@ -31,9 +31,9 @@ from gdiv.raft.joint_tiles import Volume
 from gdiv.raft.weights import check_runnable
 from gdiv.scenes.own_cube import restore_order
 from gdiv.stack.assembly import along_paths, limit_of_error
+from gdiv.stack.assumptions import warn_of_notes
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import fade_frame
-from gdiv.stack.notes import warn_of_notes
 from gdiv.stack.one_block import Block
 
 #: Name of the method in results.

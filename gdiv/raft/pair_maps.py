@@ -24,7 +24,7 @@ from gdiv.raft.weights import check_runnable
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
-from gdiv.scenes.registration import register_pairs
+from gdiv.scenes.pair_registration import register_pairs
 from gdiv.scenes.sensors import find_band
 from gdiv.stack.screening import ScreenedCube
 

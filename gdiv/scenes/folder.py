@@ -45,7 +45,7 @@ from gdiv.scenes.listing import (
 )
 from gdiv.scenes.placing import metric_grid
 from gdiv.scenes.rasters import DamageError, Layer, NoSceneError, list_layers, reporting_damage
-from gdiv.scenes.rivals import describe_rivals, find_rivals, without_copies
+from gdiv.scenes.same_time import describe_rivals, find_rivals, without_copies
 from gdiv.scenes.sensors import mask_kind, orbit_in_name, parse_baseline
 from gdiv.scenes.stac_items import Properties, dictionary
 

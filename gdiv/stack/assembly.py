@@ -22,12 +22,12 @@ from gdiv.maps.years import with_years
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.sampling import pixel_grid
 from gdiv.pixels.windows import Window, overlap, whole_of, within
+from gdiv.stack.assumptions import Departure
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blending import Blend
 from gdiv.stack.blocks import Blocks
 from gdiv.stack.history import Period
 from gdiv.stack.lakes import NEVER
-from gdiv.stack.notes import Departure
 from gdiv.stack.one_block import Block
 from gdiv.stack.seasons import Span
 from gdiv.stack.slope import SMOOTHING, find_slope, is_uphill

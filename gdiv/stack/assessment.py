@@ -12,7 +12,7 @@ from gdiv.stack.cross_validation import Check
 from gdiv.stack.false_motion import find_counterflow, find_slow_edges
 from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair
 from gdiv.stack.rivals import may_be_misplaced, rival_variance
-from gdiv.stack.scenes import Brightness
+from gdiv.stack.scene_contrast import Brightness
 from gdiv.stack.seasons import Span
 from gdiv.stack.solver import Solution, System
 from gdiv.stack.stillness import STAYING, measure_stillness

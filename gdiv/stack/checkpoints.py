@@ -29,7 +29,7 @@ from gdiv.stack.history import History, Period, Rate
 from gdiv.stack.months import Spurt
 from gdiv.stack.one_block import Block, Findings
 from gdiv.stack.preparation import Problem
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 
 #: The records that a file may hold.
 RECORDS = {

@@ -22,7 +22,7 @@ from gdiv.base.parallel import in_parallel, side_by_side
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, pool, quantile_of_scenes
 from gdiv.pixels.contrast import log_brightness
-from gdiv.stack.scenes import THINNING, Integers
+from gdiv.stack.scene_contrast import THINNING, Integers
 
 
 @dataclass(frozen=True)

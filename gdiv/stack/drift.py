@@ -14,7 +14,7 @@ from gdiv.pixels.cells import CELL, Cells, pool
 from gdiv.pixels.equations import Equations
 from gdiv.stack.prior import WEIGHTS
 from gdiv.stack.registration import PLACEMENT
-from gdiv.stack.scenes import Integers, Scenes
+from gdiv.stack.scene_contrast import Integers, Scenes
 
 
 @dataclass(frozen=True)

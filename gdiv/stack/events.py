@@ -17,7 +17,7 @@ from gdiv.pixels.cells import CELL, PATCH, WINDOW
 from gdiv.pixels.splines import displace
 from gdiv.stack.pairing import ANNUAL, PAIRING, Pair, Pairs, at_most, typical_interval
 from gdiv.stack.reach import to_cells
-from gdiv.stack.scenes import Scenes, add_by_season
+from gdiv.stack.scene_contrast import Scenes, add_by_season
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import Span, find_spans
 from gdiv.stack.solver import Solution, refine

@@ -17,7 +17,7 @@ from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import ICE, WINDOW, Cells, Numbers
 from gdiv.pixels.contrast import log_brightness
 from gdiv.stack.prior import CROSSING
-from gdiv.stack.scenes import Brightness
+from gdiv.stack.scene_contrast import Brightness
 from gdiv.stack.solver import Solution
 
 #: Step of a path, cells; rounding would bend a shorter one.

@@ -20,7 +20,7 @@ from gdiv.stack.pairing import (
 )
 from gdiv.stack.prior import Valley, find_valley
 from gdiv.stack.registration import PLACEMENT, orbits_are_separable
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.seasons import Span
 from gdiv.stack.settings import Settings
 from gdiv.stack.two_layers import Fit, Source, fit_pair, stationary_penalty

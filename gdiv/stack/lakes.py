@@ -13,7 +13,7 @@ from scipy import ndimage
 from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.contrast import DETAIL, local_contrast
-from gdiv.stack.scenes import Integers
+from gdiv.stack.scene_contrast import Integers
 
 #: Season of a pixel that is never lost.
 NEVER = np.iinfo(np.int16).max

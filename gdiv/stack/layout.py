@@ -9,7 +9,7 @@ import numpy as np
 
 from gdiv.pixels.arrays import Mask
 from gdiv.pixels.windows import Window, overlap, shape_of, whole_of
-from gdiv.stack.scenes import SURROUNDINGS
+from gdiv.stack.scene_contrast import SURROUNDINGS
 
 #: Most pixels of ice and ground that are solved without a cut.
 WHOLE = 2**20

@@ -16,7 +16,7 @@ from gdiv.stack.fitting import Stack
 from gdiv.stack.pairing import Pairs, at_most, typical_interval
 from gdiv.stack.reach import PROBES, Plan, searched_pairs, to_cells
 from gdiv.stack.registration import Registration, find_registration, trend_of
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.settings import Settings
 from gdiv.stack.solver import place_scenes

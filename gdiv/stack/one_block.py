@@ -28,7 +28,7 @@ from gdiv.stack.reach import (
     adapted,
     find_start,
 )
-from gdiv.stack.scenes import Integers, Scenes
+from gdiv.stack.scene_contrast import Integers, Scenes
 from gdiv.stack.seasons import Span, Timeline, find_spans
 from gdiv.stack.solver import (
     Solution,

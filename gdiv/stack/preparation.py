@@ -16,7 +16,7 @@ from gdiv.stack.pairing import (
     split_by_terrain,
 )
 from gdiv.stack.reach import Plan, plan_searches
-from gdiv.stack.scenes import Brightness, Integers, Scenes, prepare_scenes
+from gdiv.stack.scene_contrast import Brightness, Integers, Scenes, prepare_scenes
 from gdiv.stack.settings import Settings
 
 #: Smallest side of a block that can be solved, pixels.

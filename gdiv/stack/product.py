@@ -33,16 +33,16 @@ from gdiv.scenes.sensors import find_band
 from gdiv.scenes.stac_items import MARKS
 from gdiv.stack import STACK
 from gdiv.stack.assembly import Layers
-from gdiv.stack.averaging import Periods
-from gdiv.stack.blocks import Blocks, report
-from gdiv.stack.months import describe_months
-from gdiv.stack.notes import (
+from gdiv.stack.assumptions import (
     Departure,
     collect_notes,
     name_hidden_ice,
     name_lacks,
     warn_of_notes,
 )
+from gdiv.stack.averaging import Periods
+from gdiv.stack.blocks import Blocks, report
+from gdiv.stack.months import describe_months
 from gdiv.stack.pairing import LAG_CLASSES
 from gdiv.stack.preparation import MIN_SIDE, Problem
 from gdiv.stack.screening import ScreenedCube

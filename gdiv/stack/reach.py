@@ -16,7 +16,7 @@ from gdiv.stack.pairing import (
     main_pairs,
     typical_interval,
 )
-from gdiv.stack.scenes import Brightness, Scenes, prepare_scenes
+from gdiv.stack.scene_contrast import Brightness, Scenes, prepare_scenes
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.settings import Settings
 from gdiv.stack.short_pairs import Proposal, compare_lags

@@ -18,7 +18,7 @@ from gdiv.pixels.equations import Equations, block_diagonal, solve_field
 from gdiv.pixels.splines import displace
 from gdiv.stack.pairing import Pair, Pairs
 from gdiv.stack.prior import CURVATURES, SLOPES, differences
-from gdiv.stack.scenes import Integers, Scenes
+from gdiv.stack.scene_contrast import Integers, Scenes
 
 #: Shifts between two scenes that are tried, pixels.
 SHIFTS = np.arange(-5.0, 6.0)

@@ -20,7 +20,7 @@ from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.correlation import Correlator, in_slabs
 from gdiv.pixels.semi_global import sum_along_paths
 from gdiv.stack.pairing import ANNUAL, Pairs, at_most, typical_interval
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 
 
 @dataclass(frozen=True)

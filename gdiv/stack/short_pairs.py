@@ -16,7 +16,7 @@ from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, PATCH, Cells
 from gdiv.stack.fitting import Stack
 from gdiv.stack.pairing import Pair, Pairs, typical_interval
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH
 from gdiv.stack.support import SUPPORT, WINDOW_AREA, Support
 

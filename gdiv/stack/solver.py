@@ -39,7 +39,7 @@ from gdiv.stack.registration import (
     solve_shifts,
     trend_of,
 )
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH
 from gdiv.stack.seasons import Span, Timeline
 from gdiv.stack.settings import KnownShift

@@ -18,7 +18,7 @@ from gdiv.pixels.cells import CELL, Cells, Numbers
 from gdiv.pixels.compilation import f32, in_place_kernel
 from gdiv.pixels.equations import Equations
 from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.seasons import Kind, Timeline
 
 #: Side of a node, cells. The scenes of one year show nothing smaller.

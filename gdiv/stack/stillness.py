@@ -22,7 +22,7 @@ from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.stack.covers import is_snowy
 from gdiv.stack.pairing import ANNUAL, Pair, is_crowded
 from gdiv.stack.reach import to_cells
-from gdiv.stack.scenes import Brightness, Scenes, add_by_season
+from gdiv.stack.scene_contrast import Brightness, Scenes, add_by_season
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import ENOUGH_SEASONS
 from gdiv.stack.solver import Solution

@@ -15,7 +15,7 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import WINDOW, Cells
 from gdiv.stack.fitting import Stack
 from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair, Pairs, at_most
-from gdiv.stack.scenes import Scenes
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.two_layers import FITTED
 
 

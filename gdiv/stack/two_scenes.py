@@ -23,7 +23,7 @@ from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.rasters import SYNTHETIC_MARK
 from gdiv.scenes.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
 from gdiv.scenes.two_images import ROLES
-from gdiv.stack.notes import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
+from gdiv.stack.assumptions import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import solve_cube, with_crs_of
 from gdiv.stack.registration import PLACEMENT

@@ -220,7 +220,7 @@ def _check_twin(glacier: str, entry: Glacier) -> None:
 
 def render_scenes(study: Study) -> None:
     """Render the scenes of a twin, unless its folder has them undamaged; a killed call resumes."""
-    from gdiv.twin.scenes import is_rendered, render_twin  # loads a compiler
+    from gdiv.twin.rendering import is_rendered, render_twin  # loads a compiler
 
     glacier, usable, seed = study.glacier, study.setting("usable_scenes"), study.setting("seed")
     grid = study_grid(glacier.bbox, glacier.crs)

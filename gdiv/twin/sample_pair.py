@@ -19,7 +19,7 @@ from gdiv.catalog import load_catalog
 from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition
 from gdiv.twin.items import TAGS
-from gdiv.twin.scenes import render_acquisitions
+from gdiv.twin.rendering import render_acquisitions
 from gdiv.twin.truth import read_truth, true_velocity
 
 #: Glacier and cloud-free scenes; the examples of the documentation use these dates.

@@ -11,7 +11,7 @@ from stack_folder import write_folder
 import gdiv
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import main, stake_report
-from gdiv.stack.notes import NO_GROUND
+from gdiv.stack.assumptions import NO_GROUND
 
 SURVEYS = """name,start,end,x,y,dx,dy,crs
 A,2020-08-15,2021-08-15,500500,5089520,40,0,32632

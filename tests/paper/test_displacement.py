@@ -13,7 +13,7 @@ from gdiv.paper import displacement, solve_horn_schunck
 from gdiv.paper.displacement import match_pairs
 from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes import pairs, registration
+from gdiv.scenes import pair_registration, pairs
 from gdiv.twin.truth import read_truth, with_true_motion
 
 REGISTERED = Chain(registration=True)
@@ -87,7 +87,7 @@ def test_only_the_pixels_within_a_mask_are_matched(monkeypatch, large):
 def matched(twin, twin_cube, glacier):
     """Cube and pairs of the small twin."""
     table = pairs.choose_pairs(twin["table"], glacier, [2020, 2021], 2)
-    return twin_cube, registration.register_pairs(twin_cube, table, twin["masks"])
+    return twin_cube, pair_registration.register_pairs(twin_cube, table, twin["masks"])
 
 
 @pytest.mark.run

@@ -7,7 +7,7 @@ import xarray as xr
 from twin_scenes import true_displacement
 
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes import pairs, registration
+from gdiv.scenes import pair_registration, pairs
 from gdiv.twin.truth import read_truth
 
 
@@ -18,10 +18,10 @@ def test_register_pairs_recovers_the_misregistration(twin, twin_cube, glacier, t
     chosen = [
         pairs.choose_pairs(twin["table"], glacier, years) for years in ([2020, 2021], [2021, 2022])
     ]
-    table = registration.register_pairs(
+    table = pair_registration.register_pairs(
         twin_cube, pd.concat(chosen, ignore_index=True), twin["masks"]
     )
-    registered = table[table.blocks >= registration.MIN_BLOCKS]
+    registered = table[table.blocks >= pair_registration.MIN_BLOCKS]
     stable = twin["masks"].stable.values
     true_shift = np.array(
         [
@@ -46,7 +46,7 @@ def test_unregistrable_or_cloudy_pairs_are_dropped_with_a_reason(twin, twin_cube
     wavy = (rows + 3 * np.sin(rows / 25)).round().astype(int).clip(0, rows[-1])
     reflectance[ids.index(distorted)] = reflectance[ids.index(distorted)][wavy]
     degraded = twin_cube.assign(reflectance=(twin_cube.reflectance.dims, reflectance))
-    reasons = registration.register_pairs(degraded, table, twin["masks"])
+    reasons = pair_registration.register_pairs(degraded, table, twin["masks"])
     of_cloudy = reasons[reasons.reference == cloudy].reason
     assert of_cloudy.str.contains("only 0% of the glacier has data").all()
     rest = reasons[
@@ -54,10 +54,10 @@ def test_unregistrable_or_cloudy_pairs_are_dropped_with_a_reason(twin, twin_cube
     ]
     assert len(rest) and rest.reason.str.contains("the shifts on stable ground have a spread").all()
     nothing = degraded.assign(reflectance=degraded.reflectance * np.nan)
-    kept = registration.register_pairs(nothing, table, twin["masks"], keep_best=True)
+    kept = pair_registration.register_pairs(nothing, table, twin["masks"], keep_best=True)
     assert list(kept.registered_on[kept.verdict == "use"]) == ["nothing"]
     with pytest.raises(ValueError, match=r"none of .*only 0%.*check the outline"):
-        registration.register_pairs(nothing, table, twin["masks"])
+        pair_registration.register_pairs(nothing, table, twin["masks"])
 
 
 def test_ground_near_snow_in_either_scene_is_not_stable():
@@ -76,9 +76,9 @@ def test_ground_near_snow_in_either_scene_is_not_stable():
     everywhere = ("y", "x"), np.ones((128, 128), bool)
     masks = xr.Dataset({"glacier": everywhere, "stable": everywhere})
     table = pd.DataFrame({"reference": ["a"], "secondary": ["b"]})
-    assert registration.register_pairs(data, table, masks, aligned=True).blocks[0] == 0
+    assert pair_registration.register_pairs(data, table, masks, aligned=True).blocks[0] == 0
     bare = data.assign(snow=data.snow & False)
-    assert registration.register_pairs(bare, table, masks).blocks[0] == 9
+    assert pair_registration.register_pairs(bare, table, masks).blocks[0] == 9
 
 
 @pytest.mark.slow
@@ -88,7 +88,7 @@ def test_without_stable_ground_shifts_come_from_the_pair_network(
     table = pairs.choose_pairs(twin["table"], glacier, [2021, 2022])
     # Treat stable ground as slow ice, and leave no ground marked as stable.
     masks = twin["masks"].assign(glacier=twin["masks"].stable, stable=twin["masks"].stable & False)
-    registered = registration.register_pairs(twin_cube, table, masks)
+    registered = pair_registration.register_pairs(twin_cube, table, masks)
     assert set(registered.registered_on) == {"pair network"}
     truth = read_truth(twin_folder)
     stable = twin["masks"].stable.values

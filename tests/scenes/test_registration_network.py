@@ -7,7 +7,7 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes.registration import find_outliers, network_shifts, register_pairs
+from gdiv.scenes.pair_registration import find_outliers, network_shifts, register_pairs
 
 SHIFTS = {"a": (0.3, -0.2), "b": (-0.1, 0.1), "c": (0.2, 0.3), "d": (-0.4, 0.0)}
 DATES = ["2020-07-01", "2020-08-10", "2021-07-05", "2021-08-20"]

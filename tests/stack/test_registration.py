@@ -11,7 +11,7 @@ from gdiv.stack.registration import (
     orbits_are_separable,
     trend_of,
 )
-from gdiv.stack.scenes import Brightness, prepare_scenes
+from gdiv.stack.scene_contrast import Brightness, prepare_scenes
 
 YEARS = np.add.outer(np.arange(3), [0, 0.06, 0.12]).ravel()
 SHIFTS = np.random.default_rng(0).normal(0, 0.5, (len(YEARS), 2))

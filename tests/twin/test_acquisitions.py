@@ -8,7 +8,7 @@ import pytest
 from gdiv.catalog import TwinConditions, load_catalog
 from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition, Clock, draw_distortion, plan_acquisitions
-from gdiv.twin.scenes import render_twin
+from gdiv.twin.rendering import render_twin
 
 
 def test_the_plan_has_the_requested_number_of_usable_scenes():

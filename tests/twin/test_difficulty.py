@@ -11,7 +11,7 @@ from gdiv.pixels.contrast import local_contrast
 from gdiv.pixels.sampling import pixel_grid, sample_at
 from gdiv.scenes.grid import box_polygon, study_grid
 from gdiv.twin.acquisitions import Acquisition
-from gdiv.twin.scenes import render_acquisitions
+from gdiv.twin.rendering import render_acquisitions
 from gdiv.twin.truth import read_truth, true_motion
 
 PAIR = [Acquisition(date(2020, 8, 3)), Acquisition(date(2021, 8, 3))]

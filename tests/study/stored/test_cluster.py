@@ -10,11 +10,14 @@ import pytest
 import xarray as xr
 from dask.utils import key_split
 from distributed import Client, LocalCluster, default_client, get_task_stream
+from gdiv.study.stored import cluster
+from gdiv.study.stored.writing import read_result, write_dataset
 from local_archive import judge
 from places import file_source
 
 import gdiv
 from gdiv.base import installation
+from gdiv.base.cluster import ADDRESS, connect, use_cluster
 from gdiv.base.errors import StudyError
 from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
 from gdiv.catalog import Chain
@@ -23,10 +26,7 @@ from gdiv.paper import average_pairs, label_pairs, prepare_images
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_outline
 from gdiv.study.opening import open_study
-from gdiv.study.stored import cluster
-from gdiv.base.cluster import ADDRESS, connect, use_cluster
-from gdiv.study.stored.writing import read_result, write_dataset
-from gdiv.twin.scenes import render_twin
+from gdiv.twin.rendering import render_twin
 
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
 

@@ -5,10 +5,10 @@ import pytest
 from twin_scenes import read_asset
 
 from gdiv.scenes.grid import study_grid
-from gdiv.twin import scenes
+from gdiv.twin import rendering
 from gdiv.twin.acquisitions import plan_acquisitions
 from gdiv.twin.items import write_scene
-from gdiv.twin.scenes import render_twin
+from gdiv.twin.rendering import render_twin
 
 
 @pytest.mark.slow
@@ -25,8 +25,8 @@ def test_an_interrupted_rendering_resumes_with_the_next_scene(
         rendered.append(acquisition)
         return write_scene(folder, glacier, geobox, acquisition, image)
 
-    monkeypatch.setattr(scenes, "write_scene", counting)
-    monkeypatch.setattr(scenes, "MAX_PARALLEL", 1)
+    monkeypatch.setattr(rendering, "write_scene", counting)
+    monkeypatch.setattr(rendering, "MAX_PARALLEL", 1)
     resumed = False
     (tmp_path / "progress.json").write_text('{"recipe": "')  # cut off, so it counts as none
     with pytest.raises(KeyboardInterrupt):
