@@ -121,6 +121,8 @@ def _publishing(study: Study, subfolder: str) -> Iterator[Replaced]:
     with locking(study.folder):
         yield study.results.replaced.within(subfolder)
         written = read_sealed(study.folder / subfolder / CHECKSUMS)["measures"]
+        recorded = [name for name in study.results.records() if name.startswith(f"{subfolder}/")]
+        study.results.set_aside(name for name in recorded if not (study.folder / name).exists())
         for name in (f"{subfolder}/{each}" for each in (*written, CHECKSUMS)):
             study.results.note(name, study.make_record(name))
         study.results.retire_answers()
