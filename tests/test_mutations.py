@@ -11,15 +11,14 @@ import geopandas as gpd
 import pytest
 import shapely
 import yaml
+from gdiv.study.runner.run import check_parameters, notebooks
 
 from gdiv.base.errors import StudyError
-from gdiv.catalog import CatalogError
-from gdiv.catalog.loading import CATALOG_FILE, _validate
+from gdiv.catalog import CATALOG_FILE, CatalogError, _validate
 from gdiv.checks.stake_files import read_stakes
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import list_scenes
 from gdiv.scenes.outlines import read_outline
-from gdiv.study.runner.run import check_parameters, notebooks
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

@@ -12,7 +12,7 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError, redacted, short_message
-from gdiv.catalog.models import ItsLive
+from gdiv.catalog import ItsLive
 from gdiv.maps.field import Field
 from gdiv.maps.quantities import SPEED, read_map
 from gdiv.maps.rounding import format_value

@@ -15,8 +15,7 @@ from gdiv.base.files import read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import environment
 from gdiv.base.safe_writing import remove_parts, replacing
-from gdiv.catalog import OWN_CATALOG, load_catalog, own_catalog
-from gdiv.catalog.glacier import MONTH_DAY
+from gdiv.catalog import MONTH_DAY, OWN_CATALOG, load_catalog, own_catalog
 from gdiv.jobs.output_folder import holding
 from gdiv.jobs.replaced import Replaced
 from gdiv.region.plan import (

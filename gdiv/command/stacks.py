@@ -12,7 +12,7 @@ import xarray as xr
 from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.escaping import key_of
-from gdiv.catalog.loading import services_of
+from gdiv.catalog import services_of
 from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import stake_report

@@ -12,8 +12,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN
 from gdiv.base.parallel import showing_progress
-from gdiv.catalog import Chain
-from gdiv.catalog.retired import read_stored_chain
+from gdiv.catalog import Chain, read_stored_chain
 from gdiv.paper import average_pairs, prepare_images, screen_pairs
 from gdiv.paper.displacement import MIN_SIDE, match_pairs
 from gdiv.pixels.arrays import Flow, Image, Mask

@@ -17,8 +17,7 @@ import pandas as pd
 from pydantic import ValidationError
 
 from gdiv.base.errors import InputError, redacted
-from gdiv.catalog import Glacier, Source
-from gdiv.catalog.models import LOOPBACK
+from gdiv.catalog import LOOPBACK, Glacier, Source
 from gdiv.scenes.access import find_bucket
 from gdiv.scenes.rasters import DamageError, Layer, is_remote, list_layers, stored_file
 from gdiv.scenes.sensors import OFFSET, OFFSET_BASELINE, orbit_in_name, parse_baseline

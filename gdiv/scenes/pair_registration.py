@@ -43,7 +43,7 @@ PRIOR_WEIGHT = 0.05
 SNOW_MARGIN = 3
 #: Minimum fraction of the glacier with data in both scenes.
 MIN_COMMON = 0.5
-#: Name of a set of pairs beside training and validation (`gdiv.catalog.glacier.Years.sets`).
+#: Name of a set of pairs beside training and validation (`gdiv.catalog.Years.sets`).
 FURTHER_SET = re.compile(r"\d{4}-\d{4}")
 
 

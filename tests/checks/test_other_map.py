@@ -12,7 +12,7 @@ from known_flow import make_channel, with_years
 from small_world import write_scenes
 from two_layers import DATES
 
-from gdiv.catalog.models import ItsLive
+from gdiv.catalog import ItsLive
 from gdiv.checks import other_map
 from gdiv.command import main
 from gdiv.maps.field import Field

@@ -1,18 +1,31 @@
-"""Load the built-in and user catalogs; errors are described precisely."""
+"""Load the built-in catalog and the user's own; an error names the key, its value and the cure."""
 
 import copy
 import json
 import os
+from datetime import date
 from pathlib import Path
 
 import jsonschema
+import pyproj
 import pytest
 import yaml
+from pydantic import ValidationError
 
-from gdiv.catalog import CATALOG_FILE, OWN_CATALOG, Catalog, CatalogError, load_catalog
-from gdiv.catalog.loading import _UniqueKeys, _validate
+from gdiv.catalog import (
+    CATALOG_FILE,
+    OWN_CATALOG,
+    Catalog,
+    CatalogError,
+    Chain,
+    Glacier,
+    _UniqueKeys,
+    _validate,
+    load_catalog,
+    read_stored_chain,
+)
 from gdiv.command import main
-from gdiv.study.opening import resolve_study
+from gdiv.scenes.sources import default_source, resolve_source
 
 CONTENT = yaml.safe_load(CATALOG_FILE.read_text(encoding="utf-8"))
 # Beginnings of keys: a glacier, a twin, a source and a profile.
@@ -46,9 +59,9 @@ MALFORMED = [
     (f"{G}.bbox", "Alps", ["bbox", "'Alps'", "tuple"]),
     (f"{G}.tile", "LTR32", ["tile", "'LTR32'", "pattern"]),
     (f"{G}.tile", 32, ["tile", "32", "string"]),
-    (f"{G}.label", ABSENT, ["label", "missing", "country"]),
+    (f"{G}.label", ABSENT, ["mer-de-glace.label", "missing"]),
     (f"{G}.rgi", 11, ["rgi", "11", "string"]),
-    (f"{G}.season", ABSENT, ["season", "missing", "pairing"]),
+    (f"{G}.season", ABSENT, ["mer-de-glace.season", "missing"]),
     (f"{G}.season.start", "June", ["season.start", "'June'", "pattern"]),
     (f"{G}.season.start", "06-31", ["season", "'06-31'", "MM-DD"]),
     (f"{G}.season.end", "13-01", ["season.end", "'13-01'", "pattern"]),
@@ -96,8 +109,11 @@ MALFORMED = [
     (f"{P}.matcher", ["dis"], ["unknown key matcher", "train_steps"]),
     (f"{P}.chain.network", "tiny", ["network", "'tiny'", "'narrow' or 'paper'"]),
     (f"{P}.usable_scenes", [0], ["usable_scenes", "0", "greater than 0"]),
+    (f"{G}.years.annual", [2020], ["years.annual", "two or more"]),
+    (f"{G}.years.annual", [2019, 2021], ["years.validation", "consecutive"]),
+    (f"{G}.wkt", "any", ["exactly one projection"]),
     ("glaciers", {}, ["glaciers", "at least 1"]),
-    ("glaciers", ABSENT, ["glaciers", "missing", "sources"]),
+    ("glaciers", ABSENT, ["glaciers", "missing"]),
     ("satellites", {}, ["satellites", "glaciers, sources, profiles"]),
     (G, "a glacier", ["mer-de-glace", "'a glacier'", "label"]),
 ]  # fmt: skip
@@ -243,7 +259,7 @@ def test_an_edited_catalog_is_read_again(tmp_path, monkeypatch):
 def test_glaciers_of_the_inventory_have_an_outline_and_yahtse_gets_landsat():
     glaciers = load_catalog().glaciers
     assert all(glacier.outline for glacier in glaciers.values() if glacier.rgi)
-    assert resolve_study("yahtse", "full", "")[2].collection == "landsat-c2-l2"
+    assert resolve_source(default_source(glaciers["yahtse"])).collection == "landsat-c2-l2"
 
 
 def test_a_catalog_with_its_own_inventory_scenes_and_elevation_contacts_nothing_else(use_catalog):
@@ -251,3 +267,133 @@ def test_a_catalog_with_its_own_inventory_scenes_and_elevation_contacts_nothing_
     assert load_catalog().services.itslive is None
     use_catalog("services: {inventory: null}")
     assert load_catalog().services.itslive.mosaic
+
+
+def test_an_unknown_name_raises_an_error_that_lists_all():
+    with pytest.raises(CatalogError, match="mer-de-glace, argentiere.*Did you mean 'aletsch'"):
+        load_catalog().pick("glaciers", "aletch")
+
+
+def moved(**changes):
+    """Make Mer de Glace's entry with a different position."""
+    entry = load_catalog().glaciers["mer-de-glace"].model_dump(exclude={"twin", "stakes"})
+    return Glacier(**entry | changes)
+
+
+@pytest.mark.parametrize(
+    ("box", "epsg", "longitude"),
+    [
+        ((179.8, 66.0, -179.6, 66.2), 32660, -179.9),
+        ((179.6, 66.0, -179.8, 66.2), 32601, 179.9),
+        ((179.8, -78.2, -179.8, -78.0), 3031, 180.0),
+    ],
+)
+def test_a_box_may_cross_180_degrees(box, epsg, longitude):
+    glacier = moved(bbox=box, epsg=epsg)
+    assert glacier.centre == (pytest.approx(longitude), pytest.approx((box[1] + box[3]) / 2))
+
+
+@pytest.mark.parametrize(
+    ("box", "message"),
+    [
+        ((6.95, 45.88, 6.92, 45.93), "west < east"),
+        ((170.0, 45.88, -170.0, 45.93), "km"),
+        ((179.8, 66.0, -179.6, 66.2), "epsg 32632 is used"),
+    ],
+)
+def test_an_invalid_box_is_rejected(box, message):
+    with pytest.raises(ValidationError, match=message):
+        moved(bbox=box)
+
+
+def test_a_box_outside_the_area_of_a_projection_without_code_is_rejected():
+    wkt = pyproj.CRS(32632).to_wkt()
+    with pytest.raises(ValidationError, match=r"wkt .* 0 to 84 N.*\[west, south, east, north\]"):
+        moved(bbox=(179.8, 66.0, -179.6, 66.2), epsg=None, wkt=wkt)
+
+
+def test_a_season_over_new_year_belongs_to_the_year_it_ends_in():
+    season = load_catalog().glaciers["perito-moreno"].season
+    assert season.dates(2020) == (date(2019, 12, 1), date(2020, 3, 31))
+    assert season.year_of(date(2019, 12, 15)) == season.year_of(date(2020, 2, 1)) == 2020
+    assert season.year_of(date(2020, 7, 1)) is None
+    northern = load_catalog().glaciers["mer-de-glace"].season
+    assert (
+        northern.year_of(date(2020, 8, 1)) == 2020 and northern.year_of(date(2020, 12, 1)) is None
+    )
+
+
+STORED = """
+gdiv_format: 2
+profiles:
+  own:
+    label: own
+    source: twin
+    usable_scenes: [4]
+    train_steps: 600
+    matchers: [horn-schunck, raft, dis]
+    chain:
+      {composites: true, labels: robust, reliable_only: true, mosaic: median, network: pixels,
+       filter: none}
+  large:
+    {label: large, early_source: twin, usable_scenes: [4], train_steps: 9,
+     chain: {network: paper}}
+services:
+  itslive: {stac: "http://127.0.0.1/stac", catalog: "http://127.0.0.1/cubes", mosaic_period: "2014"}
+"""
+RETIRED = [
+    "profiles.own.source",
+    "profiles.own.matchers",
+    "profiles.own.chain.composites",
+    "profiles.own.chain.labels",
+    "profiles.own.chain.reliable_only",
+    "profiles.own.chain.mosaic",
+    "profiles.own.chain.network: pixels",
+    "profiles.large.early_source",
+    "services.itslive.stac",
+    "services.itslive.catalog",
+]
+
+
+def test_a_stored_catalog_opens_with_one_note_that_names_each_retired_key(use_catalog):
+    use_catalog(STORED)
+    with pytest.warns(UserWarning, match="no longer have an effect") as notes:
+        catalog = load_catalog()
+        assert main(["glaciers"]) == 0
+    (note,) = notes
+    assert str(note.message).partition("remove ")[2].split(", ") == RETIRED
+    assert catalog.profiles["own"].chain == Chain(filter="none", network="narrow")
+    assert catalog.profiles["large"].chain.network == "paper"
+    assert catalog.services.itslive.mosaic_period == "2014"
+
+
+@pytest.mark.filterwarnings("ignore:.*no longer have an effect")
+@pytest.mark.parametrize(
+    ("right", "wrong", "message"),
+    [
+        ("matchers:", "matcher:", "unknown key matcher;"),
+        ("labels:", "lables:", "unknown key lables;"),  # codespell:ignore
+        ("pixels", "pixel", "'narrow' or 'paper'"),
+        ("train_steps: 600", "train_steps: 600\n    labels: paper", "unknown key labels;"),
+    ],
+)
+def test_a_mistyped_or_misplaced_key_is_still_an_error(right, wrong, message, use_catalog):
+    use_catalog(STORED.replace(right, wrong))
+    with pytest.raises(CatalogError, match=message):
+        load_catalog()
+
+
+def test_the_chain_of_a_stored_result_opens_but_a_new_one_is_strict():
+    stored = {"labels": "paper", "mosaic": "mean", "network": "small", "shifts": 3}
+    assert read_stored_chain(json.dumps(stored)) == Chain(shifts=3)
+    for changes in ({"labels": "robust"}, {"network": "small"}):
+        with pytest.raises(ValidationError):
+            Chain(**changes)
+
+
+def test_a_twin_with_a_calving_front_opens_without_it(glacier, use_catalog):
+    entry = glacier.model_dump(mode="json", exclude_defaults=True)
+    entry["twin"]["conditions"] = {"thinning": 12, "front": {"position": 0.7, "drift": 80}}
+    use_catalog(json.dumps({"glaciers": {"mine": entry}}))
+    with pytest.warns(UserWarning, match="remove glaciers.mine.twin.conditions.front$"):
+        assert load_catalog().glaciers["mine"].twin.conditions.thinning == 12
