@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psutil
 import xarray as xr
-from valleys import FIRST, SUMMERS, Valleys
+from valleys import FIRST, SPEED, SUMMERS, Valleys
 
 #: Height, width and valleys, by km² of ice. All have the same share of ice.
 SIZES = {30: (820, 1080, 1), 80: (820, 2860, 1), 800: (4096, 5720, 5)}
@@ -71,12 +71,12 @@ def main() -> None:
         items = Valleys(*SIZES[arguments.area], arguments.count).write(folder)
         Path("items.json").write_text(json.dumps({"type": "FeatureCollection", "features": items}))
 
-    words = f"run ice.gpkg --years {FIRST} {FIRST + SUMMERS - 1} --season 06-15 10-15 --serial"
+    words = f"run ice.gpkg --years {FIRST} {FIRST + SUMMERS - 1} --season 06-15 10-15"
     words += " -o run --source earth-search@items.json --catalog offline.yaml"
     status = run([sys.executable, "-um", "gdiv", *words.split(), *options])
-    for store in sorted(Path("run/data").glob("mosaic-*.zarr")):
-        found = xr.open_zarr(store, consolidated=False)
-        print(f"{store.stem}: 90 % of vx are below {found.vx.compute().quantile(0.9):.1f} m/yr")
+    for store in sorted(Path("run/products").glob("*/velocity.zarr")):
+        fast = xr.open_zarr(store).vx.compute().quantile(0.9)
+        print(f"{store.parent.name}: 90 % of vx are below {fast:.1f} m/yr; {SPEED:g} is true")
     sys.exit(status)
 
 
