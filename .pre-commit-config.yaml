@@ -6,7 +6,7 @@ ci:
   autoupdate_schedule: monthly
 
 # Published results are stored as the commands wrote them.
-exclude: ^results/(published/|rows/|method_numbers)
+exclude: ^results/published/
 
 repos:
   - repo: https://github.com/pre-commit/pre-commit-hooks

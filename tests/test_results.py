@@ -1,130 +1,134 @@
-"""Published results know their sources, and the README agrees with the published notebooks."""
+"""The published notebooks can be read on GitHub, and the README agrees with them."""
 
+import base64
+import io
 import json
 import re
-import sys
+import runpy
+from types import SimpleNamespace
 
+import nbformat
+import numpy as np
+import pandas as pd
 import pytest
+from PIL import Image
 from places import ROOT
 
-sys.path.insert(0, str(ROOT / "results"))
-import recipe_inputs
-from recipes import RECIPES, Recipe
-from refresh import describe_state, find_changes, make
-
-from gdiv.catalog import built_in_catalog
-from gdiv.checks import data_sets
-from gdiv.scenes import choose
+from gdiv.base.errors import StudyError
 
 PUBLISHED = ROOT / "results" / "published"
-SCRIPT = """
-from pathlib import Path
-import scorer
-def unused():
-    from gdiv.scenes.choose import MAX_SCENES
-    raise ValueError("a message")
-Path("results/published/a").write_text("1")
-"""
-RECIPE = Recipe(["python a.py"], "a", data="swiss/rhone", catalog="profiles.demo")
+COPIES = sorted(PUBLISHED.glob("notebooks/*.ipynb"))
+README = (ROOT / "README.md").read_text("utf-8")
 
 
-@pytest.fixture
-def root(tmp_path):
-    """A checkout with one result that is current."""
-    (tmp_path / "results/published").mkdir(parents=True)
-    for name, text in {"constraints.txt": "numpy==2", "a.py": SCRIPT, "scorer.py": ""}.items():
-        (tmp_path / name).write_text(text)
-    assert find_changes(tmp_path, "a", RECIPE) == ["it has no record"]
-    make(tmp_path, "a", RECIPE)
-    return tmp_path
+@pytest.fixture(scope="module")
+def publish():
+    return SimpleNamespace(**runpy.run_path(str(ROOT / "results" / "publish.py")))
 
 
-@pytest.mark.parametrize(
-    ("file", "text", "changes"),
-    [
-        ("a.py", f'"""Why."""{SCRIPT}# so', []),
-        ("a.py", SCRIPT.replace("a message", "other words"), []),
-        ("a.py", SCRIPT + "x = 1", ["a.py"]),
-        ("scorer.py", "x = 1", ["scorer.py"]),
-        ("constraints.txt", "numpy==3", ["libraries"]),
-        ("results/published/a", "2", ["a"]),
-    ],
-    ids=["comment", "message", "script", "import", "library", "output"],
-)
-def test_a_result_goes_stale_with_its_code_but_not_with_its_words(root, file, text, changes):
-    (old := root / "runs/results/a/old score").touch()
-    (root / file).write_text(text)
-    assert find_changes(root, "a", RECIPE) == changes
-    make(root, "a", RECIPE)
-    assert describe_state(root, "a", RECIPE) == "current"
-    assert not old.exists()
-
-
-def test_a_result_goes_stale_with_the_constants_data_and_profile_that_it_reads(root, monkeypatch):
-    catalog = built_in_catalog()
-    short = {"demo": catalog.profiles["demo"].model_copy(update={"train_steps": 10})}
-    edited = catalog.model_copy(update={"profiles": short})
-    monkeypatch.setattr(recipe_inputs, "built_in_catalog", lambda: edited)
-    monkeypatch.setattr(choose, "MAX_SCENES", 5)
-    monkeypatch.setattr(data_sets, "VERSION", "next")
-    changes = f"{choose.__name__}.MAX_SCENES, swiss/rhone, profiles.demo"
-    assert describe_state(root, "a", RECIPE) == f"stale: {changes}"
-
-
-@pytest.mark.parametrize("name", RECIPES)
-def test_a_recipe_names_the_profiles_that_its_scripts_read(name):
-    for script in recipe_inputs.list_scripts(ROOT, RECIPES[name]):
-        for key in re.findall(r'\.profiles\["(\w+)"\]', script.read_text("utf-8")):
-            assert f"profiles.{key}" in RECIPES[name].catalog.split()
-
-
-def test_each_published_file_has_a_recipe_whose_code_exists():
-    outputs = " ".join(recipe.outputs for recipe in RECIPES.values()).split()
-    assert {path for each in outputs for path in PUBLISHED.glob(each)} == set(PUBLISHED.iterdir())
-    for recipe in RECIPES.values():
-        assert all(any(ROOT.glob(pattern)) for pattern in recipe.code.split())
-
-
-def test_the_readme_and_the_manual_state_the_findings_of_the_published_notebook():
-    (path,) = PUBLISHED.glob("notebooks/00*")
-    outputs = [
-        each for cell in json.loads(path.read_bytes())["cells"] for each in cell.get("outputs", [])
+def write_notebook(path, text, glacier, code, outputs=()):
+    cells = [
+        nbformat.v4.new_markdown_cell(text),
+        nbformat.v4.new_code_cell(f"glacier = {glacier!r}", metadata={"tags": ["parameters"]}),
+        nbformat.v4.new_code_cell(code, outputs=list(outputs)),
     ]
-    shown = "".join("".join(each.get("data", {}).get("text/html", "")) for each in outputs)
-    error = r"\d+\.\d \(\d+\.\d to \d+\.\d\)"
-    stated = re.findall(error, (ROOT / "README.md").read_text("utf-8"))
-    published = list(dict.fromkeys(re.findall(error, shown)))  # its tables share rows
-    assert len(stated) >= 5
-    assert stated == [each for each in published if each in stated]
-    manual = re.findall(error, (ROOT / "docs" / "results.md").read_text("utf-8"))
-    assert set(published) <= set(manual)
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), path)
+    return path
 
 
-def test_the_readme_and_the_published_notebooks_quote_one_speed():
-    claims = json.loads((PUBLISHED / "rhone-scores.json").read_bytes())
-    speed, error = (f"{claims[f'answer.{key}']['value']:.1f}" for key in ("speed", "error"))
-    for path in (ROOT / "README.md", *PUBLISHED.glob("notebooks/[01][01]_the_*")):
-        assert re.search(rf"{speed} ±\W+n?\W*{error} m/yr", path.read_text("utf-8")), path
+def test_a_copy_has_the_present_text_and_the_tidy_outputs_of_the_run(publish, tmp_path):
+    noise = np.random.default_rng(0).integers(0, 255, (300, 1800, 3), "uint8")
+    Image.fromarray(noise).save(file := io.BytesIO(), "PNG")
+    printed = f"cube: 100%|##| 2/2\nread {tmp_path}/scenes\n"
+    outputs = [
+        nbformat.v4.new_output("stream", text=printed),
+        nbformat.v4.new_output("stream", text="published products/stack/\n"),
+        nbformat.v4.new_output(
+            "display_data", {"image/png": base64.b64encode(file.getvalue()).decode()}
+        ),
+    ]
+    stored = write_notebook(tmp_path / "a", "[new](../docs/stack.md)", "synthetic", "plot()")
+    executed = write_notebook(tmp_path / "b", "old", "rhone", "plot()", outputs)
+
+    copy = json.loads(publish.make_reading_copy(stored, executed, tmp_path / "real"))
+    text, parameters, code = copy["cells"]
+    assert text["source"].startswith("[new](../../../docs/stack.md)")
+    assert "Copernicus" in text["source"] and "rhone" in "".join(parameters["source"])
+    stream, picture = code["outputs"]
+    assert stream["text"] == "read ../scenes"
+    (encoded,) = picture["data"].values()
+    assert Image.open(io.BytesIO(base64.b64decode(encoded))).size == (900, 150)
 
 
-def test_every_published_cell_is_valid_python():
-    for path in PUBLISHED.glob("notebooks/*"):
-        for cell in json.loads(path.read_bytes())["cells"]:
-            if "parameters" in cell["metadata"].get("tags", []):
-                exec("".join(cell["source"]), {})  # `true` would pass as a name
-            elif cell["cell_type"] == "code":
-                compile("".join(cell["source"]), path.name, "exec")
+def test_outputs_of_other_code_are_refused(publish, tmp_path):
+    stored = write_notebook(tmp_path / "a", "", "synthetic", "loss = 2")
+    executed = write_notebook(tmp_path / "b", "", "rhone", "loss = 1")
+    with pytest.raises(StudyError, match="other code.*make real"):
+        publish.make_reading_copy(stored, executed, tmp_path)
 
 
-def test_published_notebooks_state_the_parameters_of_their_run():
-    for path in PUBLISHED.glob("notebooks/[01]*"):
-        code = "".join("".join(cell["source"]) for cell in json.loads(path.read_bytes())["cells"])
-        assert re.findall(r'glacier: str = "(.*?)"', code) == ["rhone"]
+@pytest.mark.parametrize(("glacier", "is_finished"), [("synthetic", True), ("rhone", False)])
+def test_only_a_finished_study_of_rhone_is_published(publish, tmp_path, glacier, is_finished):
+    arguments = {"glacier": glacier, "profile": "demo", "source": ""}
+    (tmp_path / "study.json").write_text(json.dumps(arguments))
+    if is_finished:
+        (tmp_path / "index.html").touch()
+    with pytest.raises(StudyError, match="not a finished study"):
+        publish.open_run(tmp_path)
 
 
-def test_the_links_of_published_notebooks_have_a_target():
-    for path in PUBLISHED.glob("notebooks/*"):
-        cells = json.loads(path.read_bytes())["cells"]
-        text = "".join("".join(cell["source"]) for cell in cells if cell["cell_type"] == "markdown")
-        for name in re.findall(r"\]\((?!http)([^)#]+)", text):
-            assert (path.parent / name).exists(), f"{path.name}: {name}"
+def test_the_answer_rounds_each_number_once(publish):
+    values = {"share": 0.8, "speed": 27.049, "error": 3.96, "rough": 0.25}
+    text = publish.state_answer({f"answer.{key}": {"value": v} for key, v in values.items()})
+    assert re.findall(r"[\d.]+ [%±m]", text) == ["80 %", "27.0 ±", "4.0 m", "60 %"]
+
+
+def test_a_block_is_replaced_and_a_missing_one_changes_nothing(publish, tmp_path):
+    page = tmp_path / "page.md"
+    page.write_text("a\n<!-- b -->\nold\n<!-- /b -->\nc\n")
+    publish.fill_blocks(page, {"b": r"\1"})
+    with pytest.raises(StudyError, match="lacks"):
+        publish.fill_blocks(page, {"b": "lost", "d": ""})
+    assert page.read_text() == "a\n<!-- b -->\n\\1\n<!-- /b -->\nc\n"
+
+
+@pytest.mark.parametrize("origin", ["git@github.com:me/ice.git", "https://github.com/me/ice/"])
+def test_the_badges_name_the_fork(publish, origin):
+    badges = publish.format_launch_links(origin)
+    assert "mybinder.org/v2/gh/me/ice/HEAD?urlpath=lab)" in badges
+    assert (ROOT / re.search(r"me/ice/blob/HEAD/(.*?)\)", badges)[1]).is_file()
+    assert "![" not in publish.format_launch_links("https://example.org/me/ice")
+
+
+def test_the_readme_and_notebook_00_show_the_published_scores(publish):
+    scores = pd.read_csv(PUBLISHED / "rhone-scores.csv", index_col="method")
+    for method, title in publish.ROWS.items():
+        row = scores.loc[method]
+        error = f"{row.at_stakes:.1f} ({row.at_stakes_low:.1f} to {row.at_stakes_high:.1f})"
+        (line,) = (each for each in README.splitlines() if each.startswith(f"| {title} |"))
+        assert line.endswith(f"| {error} | {row.test:.1f} |")
+        assert error in COPIES[0].read_text("utf-8")
+
+
+def test_the_readme_and_notebook_07_quote_one_speed():
+    speed = re.search(r"\*\*([\d.]+ ± [\d.]+ m/yr)\*\*", README)[1]
+    (path,) = PUBLISHED.glob("notebooks/07_*")
+    assert speed in path.read_text("utf-8")
+
+
+@pytest.mark.parametrize("path", COPIES, ids=lambda path: path.stem)
+def test_a_published_notebook_is_small_and_has_no_script_and_no_path(path):
+    assert any((ROOT / "notebooks").rglob(path.name)), "its notebook is gone"
+    assert path.stat().st_size < 1e6
+    notebook = nbformat.read(path, 4)
+    nbformat.validate(notebook)
+    shown = json.dumps([cell.get("outputs") for cell in notebook.cells])
+    assert not re.search(r"<script|<iframe|[\s\"']/(tmp|home|root|Users)/", shown)
+
+
+@pytest.mark.parametrize("path", COPIES, ids=lambda path: path.stem)
+def test_the_links_of_a_published_notebook_have_a_target(path):
+    cells = nbformat.read(path, 4).cells
+    text = "".join(cell.source for cell in cells if cell.cell_type == "markdown")
+    for name in re.findall(r"\]\((?!http)([^)#]+)", text):
+        assert (path.parent / name).exists(), name
