@@ -16,70 +16,68 @@ import rasterio
 import yaml
 from inventory import write_inventory
 from scenes import Item, describe_collection
-from servers import Archive, print_traffic
+from servers import Archive, Traffic, print_traffic
 
-from gdiv import load_catalog
+import gdiv
 from gdiv.base.files import read_record
 from gdiv.base.installation import environment
 from gdiv.base.parallel import VARIABLES
 from gdiv.catalog import Glacier
-from gdiv.command.stake_report import TABLE
 from gdiv.scenes.sensors import CLASSES
-from gdiv.jobs.by_name import open_glacier
 
 COLLECTION = "classified"
 #: Folders of the results of both commands.
 NAMED, LOCAL = "by-name", "from-folder"
-#: Identifier and name of the Rhone Glacier in the inventory; the twin gets a number of no glacier.
-RHONE = ("RGI2000-v7.0-G-11-01706", "Rhonegletscher")
-TWIN = ("RGI2000-v7.0-G-11-99999", "Synthetic")
+#: Their table of the surveys.
+TABLE = "stakes_compared.csv"
+#: Identifier and name of the Rhone Glacier in the inventory.
+RHONE = {"rgi_id": "RGI2000-v7.0-G-11-01706", "name": "Rhonegletscher"}
 #: Class of thick cloud, and the brightest part of the ice, its snow, that is given this class.
 CLOUD = 9
 MISTAKEN = 0.4
-#: Largest difference from `gdiv stack` at any survey, and misfit at the twin's stakes, m/yr.
+#: Largest difference from `gdiv stack` at any survey, m/yr.
 SAME = 0.3
-TWIN_MISFIT = 6
 #: Tolerated error of the estimated bytes, as a fraction; an overcast scene is a twentieth.
 ESTIMATE_TOLERANCE = 0.3
 
 
 def check_by_name(
-    archive: Archive, glacier: Glacier, items: list[Item], scenes: Path | None, workspace: Path
+    archive: Archive, glacier: Glacier, items: list[Item], scenes: Path, workspace: Path
 ) -> dict[str, bool]:
-    """Run the command on served items, and check it. `scenes` is their folder, if they are real."""
-    if scenes:
-        overcast = _classify(_repeat_later(items[len(items) // 2]), archive, 1)
-        items = [*(_classify(item, archive, MISTAKEN) for item in items), overcast]
+    """Run the command on served items, and check it. `scenes` is their folder."""
+    overcast = _classify(_repeat_later(items[len(items) // 2]), archive, 1)
+    items = [*(_classify(item, archive, MISTAKEN) for item in items), overcast]
     served = [item | {"collection": COLLECTION} for item in items]
     archive.load(describe_collection(COLLECTION, glacier), served)
     catalog = _write_catalog(archive, glacier, scenes)
-    name = "Rhone" if scenes else TWIN[1]
     years = glacier.years.seasons[0], glacier.years.seasons[-1]
     archive.take_traffic()
     with environment(GDIV_CATALOG=str(catalog), XDG_CACHE_HOME=str(archive.folder / "cache")):
-        transcript = _run(["glacier", name, "--years", *map(str, years)], workspace / NAMED)
+        transcript = _run(["glacier", "Rhone", "--years", *map(str, years)], workspace / NAMED)
         print(transcript)
         traffic = archive.take_traffic()
         print_traffic("gdiv glacier", traffic)
         print("\nthe same cube again:")
-        open_glacier(name, years, fetch=True)
+        gdiv.open_glacier("Rhone", years, fetch=True)
         again = archive.take_traffic()
+    summary = read_record(workspace / NAMED / "summary.json")
+    is_cached = again["images"].requests == again["outlines"].requests == 0
+    return check_traffic("gdiv glacier", transcript, traffic) | {
+        "gdiv glacier wrote a report": (workspace / NAMED / "report.html").exists(),
+        "it leaves out only the overcast scene": summary["scenes"] == len(items) - 1,
+        "a second run requests no image and no outline": is_cached,
+    }
+
+
+def check_traffic(client: str, transcript: str, traffic: dict[str, Traffic]) -> dict[str, bool]:
+    """Check the requests of a command, and the estimate of its download in a transcript."""
     estimate = float(re.findall(r"to read: about ([\d.]+) MB", transcript)[0])
     read = traffic["images"].bytes / 1e6
-    summary = read_record(workspace / NAMED / "summary.json")
-    checks = {
-        "gdiv glacier wrote a report": (workspace / NAMED / "report.html").exists(),
-        "none of its requests failed": not any(each.failed for each in traffic.values()),
-        f"it estimated {estimate} MB of images and read {read:.1f} MB": abs(estimate - read)
-        <= ESTIMATE_TOLERANCE * read,
-        "a second run requests no image and no outline": again["images"].requests
-        == again["outlines"].requests
-        == 0,
+    is_close = abs(estimate - read) <= ESTIMATE_TOLERANCE * read
+    return {
+        f"no request of {client} failed": not any(each.failed for each in traffic.values()),
+        f"{client} estimated {estimate} MB of images and read {read:.1f} MB": is_close,
     }
-    if not scenes:
-        close = summary["stakes"]["misfit"] < TWIN_MISFIT
-        return checks | {f"it is within {TWIN_MISFIT} m/yr of the twin's stakes": close}
-    return checks | {"it leaves out only the overcast scene": summary["scenes"] == len(items) - 1}
 
 
 def solve_folder(scenes: Path, workspace: Path) -> None:
@@ -102,7 +100,7 @@ def compare_at_stakes(workspace: Path) -> dict[str, bool]:
 def _run(words: list[str], output: Path, **variables: str) -> str:
     """Run a command with the stakes beside its output; save and return what a terminal shows."""
     folder = output.parent
-    words = [*words, "--stakes", next(folder.glob("stakes.*")).name, "-o", output.name]
+    words = [*words, "--stakes", "stakes.csv", "-o", output.name]
     command = [sys.executable, "-u", "-m", "gdiv", *words]
     streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
     done = subprocess.run(command, cwd=folder, text=True, env=os.environ | variables, **streams)
@@ -113,13 +111,12 @@ def _run(words: list[str], output: Path, **variables: str) -> str:
     return transcript
 
 
-def _write_catalog(archive: Archive, glacier: Glacier, scenes: Path | None) -> Path:
+def _write_catalog(archive: Archive, glacier: Glacier, scenes: Path) -> Path:
     """Write the inventory, and a catalog in which it and the archive are the defaults."""
-    outline = gpd.read_file((scenes or archive.www) / "outline.geojson")[["geometry"]]
-    identifier, name = RHONE if scenes else TWIN
-    ice = outline.dissolve().assign(rgi_id=identifier, rgi6_id=glacier.rgi, name=name, surge_type=0)
+    outline = gpd.read_file(scenes / "outline.geojson")[["geometry"]]
+    ice = outline.dissolve().assign(**RHONE, rgi6_id=glacier.rgi, surge_type=0)
     inventory = write_inventory(ice.to_crs(4326), archive.www / "rgi7", f"{archive.files_url}/rgi7")
-    source = load_catalog().sources["earth-search"].model_dump(exclude={"first_year"})
+    source = gdiv.load_catalog().sources["earth-search"].model_dump(exclude={"first_year"})
     source |= {"label": "test archive", "url": archive.stac_url, "collection": COLLECTION}
     services = {"inventory": inventory, "scenes": ["test"]}
     path = archive.folder / "by-name.yaml"

@@ -28,11 +28,11 @@ from gdiv.checks.originals import read_registry
 from gdiv.checks.other_map import fetch_mosaic
 from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys
 from gdiv.checks.stake_files import read_stakes
+from gdiv.jobs.by_name import load_planned
+from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.maps.field import Field
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.inventory import FoundGlacier
-from gdiv.jobs.by_name import load_planned
-from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 
 GLACIERS = ("rhone", "mer-de-glace")
 #: Latest surveyed years that are mapped.
@@ -110,7 +110,7 @@ class Visit:
         with tempfile.TemporaryDirectory() as folder:
             gdiv.run_study(self.entry.label, workspace=folder, parameters=years)
             study = gdiv.open_study(self.entry.label, workspace=folder)
-            return self._meet_stakes(study.open("mosaic-joint-raft").load())
+            return self._meet_stakes(study.open("joint-raft").load())
 
     def _meet_stakes(self, velocity: xr.Dataset) -> Answer:
         table = compare_with_surveys(velocity, self.stakes)

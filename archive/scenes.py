@@ -1,6 +1,5 @@
 """Write scenes as an archive holds them: cloud-optimised GeoTIFFs, items and zipped outlines."""
 
-import json
 import math
 import shutil
 from datetime import UTC, datetime, time
@@ -12,11 +11,9 @@ import pandas as pd
 import rasterio
 import shapely
 
-from gdiv.catalog import Glacier, Profile
-from gdiv.scenes.grid import study_grid
-from gdiv.twin.rendering import render_twin
+from gdiv.catalog import Glacier
 
-__all__ = ["describe_collection", "write_outline", "write_real_scenes", "write_twin_scenes"]
+__all__ = ["describe_collection", "write_outline", "write_real_scenes"]
 
 Item = dict[str, Any]
 #: Assets of Earth Search by the name of their band in the files.
@@ -105,17 +102,6 @@ def _sun_position(moment: datetime, lon: float, lat: float) -> tuple[float, floa
     north = math.sin(declination) * math.cos(latitude) - meridian * math.sin(latitude)
     up = math.sin(declination) * math.sin(latitude) + meridian * math.cos(latitude)
     return round(math.degrees(math.atan2(east, north)), 1), round(math.degrees(math.asin(up)), 1)
-
-
-def write_twin_scenes(glacier: Glacier, profile: Profile, www: Path, url: str) -> list[Item]:
-    """Render the synthetic twin of a glacier; its items already have the form of Earth Search."""
-    grid = study_grid(glacier.bbox, glacier.crs)
-    file = render_twin(glacier, grid, profile.usable_scenes, www, profile.seed)
-    items: list[Item] = json.loads(file.read_text("utf-8"))["features"]
-    for item in items:
-        for asset in item["assets"].values():
-            asset["href"] = f"{url}/{asset['href'].removeprefix('./')}"
-    return items
 
 
 def write_outline(outline: Path, glacier: Glacier, folder: Path) -> None:

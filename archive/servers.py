@@ -101,13 +101,9 @@ def print_traffic(client: str, traffic: dict[str, Traffic]) -> None:
 
 
 @contextmanager
-def run_servers(programs: Path, folder: Path, ports: Sequence[int] = ()) -> Iterator[Archive]:
-    """Start the servers of the conda environment `programs` in an empty folder; stop them after.
-
-    `ports` are those of the API and of the files; by default any that are free.
-    """
+def run_servers(programs: Path, folder: Path) -> Iterator[Archive]:
+    """Start the servers of the conda environment `programs` in an empty folder; stop them after."""
     database, api, stac, files = _free_ports(4)
-    stac, files = ports or (stac, files)
     login = {"PGUSER": "stac", "PGPASSWORD": "stac", "PGDATABASE": "postgres"}
     variables = os.environ | login | {"PGHOST": HOST, "PGPORT": str(database)}
     variables.pop("PYTHONPATH", None)
