@@ -8,19 +8,14 @@ import subprocess
 import sys
 import time
 import tomllib
-from contextlib import ExitStack, closing
-from pathlib import Path
+from contextlib import ExitStack
 
-import nbformat
 import pytest
 import requests
 import yaml
 from jupyter_client import BlockingKernelClient
-from nbformat.sign import NotebookNotary
 from packaging.requirements import Requirement
 from places import ROOT
-
-from gdiv.study.stored.results import measure_size, recorded_sizes
 
 on_linux = pytest.mark.skipif(
     sys.platform == "win32", reason="repo2docker and Binder's scripts are not for Windows"
@@ -90,7 +85,8 @@ def run_post_build(folder, demo_status):
     calls = folder / "calls"
     for name, status in (("python", 0), ("jupyter", 0), ("gdiv", demo_status)):
         command = folder / name
-        command.write_text(f'#!/bin/sh\necho {name} "$@" >> {calls}\nexit {status}\n')
+        piped = f'[ "$4" != - ] || cat > {folder / "piped"}'
+        command.write_text(f'#!/bin/sh\necho {name} "$@" >> {calls}\n{piped}\nexit {status}\n')
         command.chmod(0o755)
     path = f"{folder}{os.pathsep}{os.environ['PATH']}"
     own = {"PATH": path, "NB_PYTHON_PREFIX": str(folder)}
@@ -114,42 +110,21 @@ def test_the_image_opens_the_stored_notebooks_if_the_demo_fails(tmp_path):
 
 @pytest.mark.skipif(sys.platform != "linux", reason="postBuild needs the command timeout")
 def test_the_image_opens_the_finished_demo(tmp_path):
-    assert run_post_build(tmp_path, demo_status=0)[-1] == f"python binder/welcome.py {DEMO}"
+    assert run_post_build(tmp_path, demo_status=0)[-1] == "jupyter lab workspaces import -"
+    workspace = json.loads((tmp_path / "piped").read_text())["data"]
+    first = f"notebook:{DEMO}/{FIRST}"
+    assert workspace["layout-restorer:data"]["main"]["current"] == first
+    assert workspace[first]["data"]["path"] == f"{DEMO}/{FIRST}" and (ROOT / FIRST).is_file()
 
 
 def test_no_link_to_binder_overrides_its_workspace():
-    for name in ("docs/install.md", "docs/_templates/launch_links.html", "results/launch_links.py"):
+    for name in ("docs/install.md", "docs/_templates/launch_links.html", "results/publish.py"):
         text = (ROOT / name).read_text(encoding="utf-8")
         assert re.findall(r"urlpath=([^`\"]*)", text) == ["lab"], name
 
 
 def test_make_lab_does_not_trust_html_files():
     assert "trustByDefault" not in (BINDER / "overrides.json").read_text()
-
-
-@on_linux
-@pytest.mark.slow
-def test_the_first_screen_is_trusted_and_links_to_the_map(tmp_path):
-    copy = tmp_path / DEMO / FIRST
-    copy.parent.mkdir(parents=True)
-    shutil.copy(ROOT / FIRST, copy)
-    own = {
-        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
-        "JUPYTER_DATA_DIR": str(tmp_path),
-        "JUPYTERLAB_WORKSPACES_DIR": str(tmp_path / "workspaces"),
-    }
-    command = [sys.executable, BINDER / "welcome.py", DEMO]
-    subprocess.run(command, cwd=tmp_path, env=os.environ | own, check=True)
-    notebook = nbformat.read(copy, as_version=4)
-    assert "(../products/stack/map.html)" in notebook.cells[1].source
-    assert all(cell.metadata.jupyter.source_hidden for cell in notebook.cells[2:4])
-    assert recorded_sizes(tmp_path / DEMO) == {Path(FIRST).as_posix(): measure_size(copy)}
-    notary = NotebookNotary(data_dir=str(tmp_path))
-    with closing(notary.store):
-        assert notary.check_signature(notebook)
-    (workspace,) = (tmp_path / "workspaces").iterdir()
-    layout = json.loads(workspace.read_text())["data"]["layout-restorer:data"]
-    assert layout["main"]["current"] == f"notebook:{DEMO}/{FIRST}"
 
 
 def wait_until(condition):

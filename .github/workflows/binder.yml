@@ -47,11 +47,11 @@ jobs:
       - run: jupyter-repo2docker --no-run --image-name gdiv --user-id 1000 --user-name reader .
       - run: docker run --rm gdiv python -m pip check
       - name: the image has the finished demo
-        run: test "$(docker run --rm gdiv bash binder/demo | grep -c 'up to date')" = 11
+        run: test "$(docker run --rm gdiv bash binder/demo | grep -c 'up to date')" = 8
       # Binder gives 2 GB of memory.
       - name: notebooks replace stores that lie in the image
         run: |
-          for name in 02_from_scenes_to_pairs 07_maps_and_products; do
-            docker run --rm --memory 2g gdiv papermill --cwd notebooks "notebooks/$name.ipynb" /tmp/executed.ipynb
+          for step in "03_horn_schunck_labels.ipynb -p filter none" "07_maps_and_products.ipynb -p packed True"; do
+            docker run --rm --memory 2g gdiv sh -c "papermill --cwd notebooks notebooks/$step /tmp/executed.ipynb"
           done
       - run: docker run --rm --memory 2g gdiv gdiv run synthetic --profile smoke
