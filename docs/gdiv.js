@@ -21,8 +21,3 @@ document.addEventListener("DOMContentLoaded", () => {
   document.querySelector(".bd-sidebar-primary").role = "complementary"
   document.querySelector(".search-button-field")?.removeAttribute("aria-label") // it has a text
 })
-// The map on the front page reports its height, which depends on the width of the window.
-window.addEventListener("message", event => {
-  const frame = document.querySelector(".live-map")
-  if (frame && event.source == frame.contentWindow) frame.style.height = event.data.mapHeight
-})

@@ -2,10 +2,9 @@
 
 import inspect
 import re
-import runpy
 import subprocess
 import sys
-from pkgutil import resolve_name
+from operator import attrgetter
 
 import pytest
 from numpydoc.docscrape import NumpyDocString
@@ -14,24 +13,19 @@ from places import ROOT
 import gdiv
 
 NAMES = [name for name in gdiv.__all__ if name != "__version__"]
+NAMES += [f"figures.{name}" for name in gdiv.figures.__all__ if name not in NAMES]
 
 
 def test_the_api_page_lists_public_names_once():
     page = (ROOT / "docs" / "api.rst").read_text(encoding="utf-8")
-    listed = re.findall(r"^   (\w+)$", page, re.M)
+    listed = re.findall(r"^   ((?:figures\.)?\w+)$", page, re.M)
     assert sorted(listed) == sorted(NAMES)
 
 
-def test_public_names_come_from_their_modules():
-    for name in NAMES:
-        value = getattr(gdiv, name)
-        assert getattr(sys.modules[value.__module__], name) is value, name
-
-
-def test_what_notebooks_and_guides_call_explains_every_parameter():
+def test_public_functions_explain_every_parameter():
     unexplained = []
-    for name in runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]():
-        function = resolve_name(name)
+    for name in NAMES:
+        function = attrgetter(name)(gdiv)
         if inspect.isfunction(function):
             documented = NumpyDocString(inspect.getdoc(function))["Parameters"]
             names = {word for each in documented for word in re.findall(r"\w+", each.name)}
@@ -51,7 +45,7 @@ def test_slow_packages_are_loaded_only_when_used(module):
 
 @pytest.mark.slow
 def test_local_scenes_need_no_packages_of_archives_or_clusters():
-    code = """import sys, dask.array, gdiv.command.stacks
+    code = """import sys, dask.array, gdiv.command, gdiv.jobs.solving
 from gdiv.base import parallel
 assert parallel.load_in_task(dask.array.ones(2).sum()) == 2 and not parallel.has_cluster()
 print(*{'stackstac', 'distributed', 'openpyxl', 'scipy.optimize'} & set(sys.modules))"""

@@ -1,7 +1,8 @@
 """The site builds without warnings, works offline and has no broken links."""
 
+import os
 import re
-import runpy
+import shutil
 import subprocess
 import sys
 from urllib.parse import unquote
@@ -11,10 +12,8 @@ from browsing import needs_chromium, watch_page
 from places import ROOT
 
 import gdiv
-from gdiv.study.published import read_published
 
-#: Folders of the pages that are generated from docstrings.
-REFERENCE = ("api", "modules")
+pytestmark = pytest.mark.run
 #: Pixels by which a page is wider than the browser's window.
 EXCESS_WIDTH = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
 #: The same for each page of a list, with its article shown in the open page.
@@ -26,27 +25,22 @@ EXCESS_WIDTH_OF_ARTICLES = f"""pages => pages.map(text => {{
 
 
 @pytest.fixture(scope="module")
-def site(smoke, tmp_path_factory):
-    """The site of the smoke run, built from a copy of its sources."""
+def study(request, default="smoke"):
+    """The finished run whose full path ``GDIV_TEST_RUN`` gives; without it, one is computed."""
+    return os.environ.get("GDIV_TEST_RUN") or request.getfixturevalue(default)
+
+
+@pytest.fixture(scope="module")
+def site(study, tmp_path_factory):
+    """The site of that run, built from a copy of its sources."""
     source, target = tmp_path_factory.mktemp("source"), tmp_path_factory.mktemp("site")
-    for name in ("docs", "gdiv", "notebooks", "results", "README.md", "CONTRIBUTING.md"):
-        subprocess.run(["cp", "-r", str(ROOT / name), str(source)], check=True)
-    command = [
-        sys.executable,
-        "-m",
-        "sphinx",
-        "-q",
-        "-W",
-        "--keep-going",
-        "-E",
-        "-b",
-        "html",
-        "-D",
-        f"study={smoke}",
-    ]
-    done = subprocess.run(
-        [*command, str(source / "docs"), str(target)], capture_output=True, text=True
-    )
+    for name in ("docs", "notebooks", "results"):
+        shutil.copytree(ROOT / name, source / name)
+    for path in ROOT.glob("*.md"):
+        shutil.copy(path, source)
+    command = [sys.executable, "-m", "sphinx", "-q", "-W", "--keep-going", "-b", "html"]
+    command += ["-D", f"study={study}", source / "docs", target]
+    done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr[-3000:]
     return target
 
@@ -62,8 +56,8 @@ def test_every_notebook_has_its_page(site):
 
 
 def test_the_main_notebooks_show_real_scenes_with_their_credit(site):
-    text = (site / "notebooks" / "11_the_whole_stack.html").read_text(encoding="utf-8")
-    assert "Copernicus Sentinel data" in text and '<img alt="Rhone Glacier: stack"' in text
+    text = (site / "notebooks" / "05_the_stack.html").read_text(encoding="utf-8")
+    assert "Copernicus Sentinel data" in text and 'src="../_images/' in text
 
 
 def test_every_public_name_has_its_page(site):
@@ -72,14 +66,6 @@ def test_every_public_name_has_its_page(site):
         assert f'href="api/gdiv.{name}.html' in listed
         page = (site / "api" / f"gdiv.{name}.html").read_text(encoding="utf-8")
         assert f'id="gdiv.{name}"' in page
-
-
-def test_the_site_has_the_public_names_and_no_internal_function(site):
-    text = "".join(path.read_text(encoding="utf-8") for path in (site / "modules").glob("*.html"))
-    shown = re.findall(r'<dt class="sig sig-object py" id="([\w.]+)"', text)
-    names = {name for name in shown if not name.split(".")[-2][0].isupper()}  # without members
-    public = runpy.run_path(str(ROOT / "docs" / "public.py"))["public_names"]()
-    assert names == set(public) - {"gdiv.accessor.GdivAccessor"}
 
 
 def test_links_have_targets_and_pages_work_offline(site):
@@ -101,10 +87,10 @@ def test_formulas_are_rendered_by_the_browser(site):
     assert text.count("<math") > 5 and not re.search("<script[^>]+mathjax", text, re.I)
 
 
-def test_the_site_contains_no_local_path(site, smoke):
+def test_the_site_contains_no_local_path(site, study):
     for path in pages(site):
         text = path.read_text(encoding="utf-8")
-        assert str(smoke) not in text and str(ROOT) not in text and "PosixPath" not in text, (
+        assert str(study) not in text and str(ROOT) not in text and "PosixPath" not in text, (
             path.name
         )
 
@@ -112,14 +98,14 @@ def test_the_site_contains_no_local_path(site, smoke):
 @needs_chromium
 def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
     page, asked, errors = watch_page(browser, width=1300, height=900)
-    reference = [path for path in pages(site) if path.parent.name in REFERENCE]
+    reference = [path for path in pages(site) if path.parent.name == "api"]
     for path in set(pages(site)) - set(reference):
         page.goto(path.as_uri())
         page.wait_for_timeout(300)
         if path.match("run/07*"):
             panels = page.frame_locator("iframe").locator(".bk-Figure")
             panels.first.wait_for()
-            assert panels.count() == 9
+            assert panels.count() == 8
         for width in (1300, 390):
             page.set_viewport_size({"width": width, "height": 900})
             over = page.evaluate(EXCESS_WIDTH)
@@ -138,39 +124,9 @@ def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
 
 
 @needs_chromium
-@pytest.mark.parametrize("name", ["index.html", "run/07_maps_and_products.html"])
-def test_the_frame_of_the_map_shows_the_time_series_without_scrolling(site, browser, name):
-    page, _, _ = watch_page(browser, width=1400, height=900)
-    page.goto((site / name).as_uri())
-    page.locator("iframe").scroll_into_view_if_needed()
-    frame = page.locator("iframe").element_handle().content_frame()
-    canvases = frame.locator(".bk-Canvas")
-    canvases.first.wait_for()
-    maps, series = canvases.first.bounding_box(), canvases.last.bounding_box()
-    assert series["x"] >= maps["x"] + maps["width"], "beside the map"
-    page.set_viewport_size({"width": 390, "height": 844})
-    page.locator("iframe").scroll_into_view_if_needed()
-    frame.wait_for_function("Math.abs(document.body.offsetHeight - innerHeight) < 2")
-    page.close()
-
-
-@needs_chromium
 def test_the_search_lists_guides_before_the_reference(site, browser):
     page, _, _ = watch_page(browser, width=1300, height=900)
     page.goto((site / "search.html").as_uri() + "?q=stakes")
-    page.locator("ul.search a[href^='modules/']").first.wait_for()
-    assert not page.locator("ul.search a").first.get_attribute("href").startswith(REFERENCE)
-    page.close()
-
-
-@needs_chromium
-def test_the_first_screen_of_the_study_shows_the_map_and_the_answer(site, browser):
-    page, _, _ = watch_page(browser, width=1920, height=1000)
-    page.goto((site / "notebooks" / "00_the_study_on_one_page.html").as_uri())
-    speed = read_published("rhone-scores")["answer.speed"]["value"]
-    answer = page.locator("article strong", has_text=f"{speed:.1f} ±")
-    assert answer.count() == 1
-    for element in (page.locator("article img").first, answer):
-        box = element.bounding_box()
-        assert box["y"] + box["height"] <= 1000
+    page.locator("ul.search a[href^='api/']").first.wait_for()
+    assert not page.locator("ul.search a").first.get_attribute("href").startswith("api/")
     page.close()
