@@ -34,22 +34,17 @@ test-further: $(ENV)/test.ready
 
 test-all: test lint test-further  ## also types, the notebooks, hard cases, clusters, the browser, the site and the wheel
 
-# It serves the Rhone Glacier of `make data`, or of the folder SWISS; else the twin. PROFILE=smoke is shorter.
-# REDUCED=1 keeps the method of the profile, with four pairs per set and two training steps.
-# NO_STUDY=1 runs only `gdiv glacier`. RESUME=1 only brings the last study up to date.
-# LOADING=1 runs only the notebooks that search and load scenes.
+# It serves the Rhone Glacier. PROFILE=smoke is shorter. NO_STUDY=1 runs only `gdiv glacier`, and LOADING=1 only the
+# notebooks that search and load scenes.
 PROFILE := demo
-ARCHIVE = $(RUN)/python archive/run.py $(ENV)/archive --scenes "$(SWISS)"
 archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glacier against a real STAC server on loopback (needs conda)
-	$(ARCHIVE) --profile $(PROFILE) $(if $(REDUCED),--reduced) $(if $(NO_STUDY),--no-study) $(if $(RESUME),--resume) $(if $(LOADING),--loading)
+	$(RUN)/python archive/run.py $(ENV)/archive --profile $(PROFILE) $(if $(NO_STUDY),--no-study) $(if $(LOADING),--loading)
 
 live: $(ENV)/study.ready  ## map and study two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
 	$(RUN)/python archive/live.py --study
 
-# CHECK=1 only lists what is stale, and fails if anything is. ONLY="stack demo" selects results.
-results: $(ENV)/test.ready  ## repeat the published results whose code or data have changed, and rewrite their tables
-	$(RUN)/python results/refresh.py $(if $(CHECK),--check) $(if $(ONLY),--only $(ONLY))
-	$(RUN)/python results/render.py $(if $(CHECK),--check)
+results: $(ENV)/test.ready  ## publish the run of `make real` in results/published and the README; STUDY=folder selects another
+	$(RUN)/python results/publish.py $(if $(STUDY),"$(STUDY)")
 
 quick: $(ENV)/test.ready  ## run the tests that take under a second
 	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
@@ -58,12 +53,11 @@ lint: $(ENV)/test.ready  ## run linters and type checks
 	@$(MAKE) --no-print-directory -j 2 lint-types lint-style lint-text
 
 # Windows lacks some calls. Checking the files that could use them takes seconds instead of minutes.
-# advice.py has the base class of one of them.
 SYSTEM_CALLS = $$(grep -rlE '^ *(import|from) (os|signal|fcntl|resource|ctypes)\b|sys\.platform' gdiv --include='*.py')
 lint-types:
 	$(RUN)/mypy
 	$(RUN)/mypy --config-file= --platform win32 --warn-unreachable --cache-dir .mypy_cache/windows --follow-imports skip \
-		--ignore-missing-imports --no-site-packages $(SYSTEM_CALLS) gdiv/study/bases/advice.py
+		--ignore-missing-imports --no-site-packages $(SYSTEM_CALLS)
 
 lint-style: $(ENV)/test.ready
 	$(RUN)/ruff check .
@@ -90,12 +84,12 @@ site: study $(ENV)/site.ready  ## build the offline web site in site/
 	@echo "open site/index.html"
 
 links: $(ENV)/study.ready  ## add this fork's badges for Binder, Colab and Codespaces to the README
-	$(RUN)/python results/render.py --links
+	$(RUN)/python results/publish.py --links
 
 # Before the demo has run, `make lab` opens the stored notebooks. JupyterLab starts in the checkout, so that links
 # to its pages work, unless the run is elsewhere. PATH is for `!gdiv` in cells. The default manager of
 # extensions would contact PyPI.
-STUDY := $(if $(wildcard runs/synthetic-demo/notebooks/*.ipynb),runs/synthetic-demo,.)
+lab: STUDY := $(if $(wildcard runs/synthetic-demo/notebooks/*.ipynb),runs/synthetic-demo,.)
 lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=folder selects another run
 	@set -- "$(STUDY)"/notebooks/*.ipynb; \
 	test -f "$$1" || { echo "STUDY=$(STUDY) is not the folder of a run" >&2; exit 1; }; \
@@ -104,8 +98,8 @@ lab: $(ENV)/study.ready  ## open the executed notebooks in JupyterLab; STUDY=fol
 		--LabApp.extension_manager=readonly "$$1"
 
 clean:  ## remove the environment and all runs, except for your own files in them
-	-for run in runs/*/; do test ! -f "$$run/run.json" || $(RUN)/gdiv clean "$$run"; done
-	rm -rf $(ENV) site jupyter_execute docs/notebooks docs/run docs/extra docs/api docs/modules
+	-for run in runs/*/; do ! { test -f "$$run/study.json" || test -f "$$run/run.json"; } || $(RUN)/gdiv clean "$$run"; done
+	rm -rf $(ENV) site jupyter_execute docs/notebooks docs/run docs/extra docs/api
 
 # Optional environments of conda-forge: the servers of `make archive`, and autoRIFT for the comparison.
 CONDA := $(firstword $(foreach name,micromamba mamba conda,$(shell command -v $(name))))

@@ -36,7 +36,6 @@ dependencies:
   - papermill>=2.6
   - planetary-computer>=1
   - pooch>=1.8.2
-  - psutil>=5.9
   - pyarrow>=21
   - pydantic>=2.11
   - pyproj>=3.7

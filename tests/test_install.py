@@ -134,10 +134,10 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
     names = zipfile.ZipFile(wheel).namelist()
     assert wheel.stat().st_size < 2e6
     pictures = {name for name in names if name.endswith((".png", ".jpg"))}
-    shown = ("stack-maps", "moving-ice", "joint-rhone")
+    shown = ("moving-ice", "rhone-maps")
     assert pictures == {f"gdiv/published/{name}.png" for name in shown}
     addresses = "gdiv/checks/originals.csv"
-    scores = "gdiv/published/rhone-scores.json"
+    scores = "gdiv/published/rhone-scores.csv"
     assert {"gdiv/data_catalog.yaml", "gdiv/py.typed", scores, addresses} <= set(names)
     for path in (ROOT / "notebooks").glob("*.ipynb"):
         assert f"gdiv/notebooks/{path.name}" in names
@@ -211,7 +211,7 @@ def test_the_extra_for_colab_accepts_the_packages_that_its_kernel_has_loaded():
 
 
 @pytest.mark.run
-def test_the_wheel_alone_runs_the_study_in_an_empty_folder(wheel, twin_folder, tmp_path):
+def test_the_wheel_alone_runs_the_study_in_an_empty_folder(wheel, tmp_path):
     """Published results and catalog are in the wheel; runs lie below the current folder."""
     site, here = tmp_path / "site", tmp_path / "empty"
     here.mkdir()
@@ -228,10 +228,8 @@ def test_the_wheel_alone_runs_the_study_in_an_empty_folder(wheel, twin_folder, t
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
-    study = ["run", "mer-de-glace", "--profile", "smoke", "--source", twin_folder / "items.json"]
-    for number in ("00", "01"):
-        run(*study, "--only", number)
-    assert len(list(here.glob("runs/mer-de-glace-smoke-*/notebooks/*.ipynb"))) == 2
+    run("run", "synthetic", "--profile", "smoke", "--only", "00,01")
+    assert len(list(here.glob("runs/synthetic-smoke/notebooks/*.ipynb"))) == 2
     assert str(site / "gdiv" / "data_catalog.yaml") in run("catalog")
     assert [path.name for path in here.iterdir()] == ["runs"]
 
