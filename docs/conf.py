@@ -25,6 +25,8 @@ PUBLISHED_LINK = re.compile(r"\]\((\.\./)+results/published/")
 #: Target of a link to a Markdown file, and of a directive that includes one.
 PAGE_LINK = re.compile(r"(?<=\]\()[\w./-]+\.md")
 INCLUDED = re.compile(r"^```\{include\} (\S+)", re.MULTILINE)
+#: Size of a bracket in LaTeX. Docutils lacks these commands, and MathML chooses the size itself.
+BRACKET_SIZE = re.compile(r"\\[bB]igg?[lr]?(?![a-zA-Z])")
 
 project = "gdiv"
 author = "The gdiv developers"
@@ -155,11 +157,12 @@ def link_included_pages(app, name, source):
 
 def inline_formula(writer, node):
     """Write an inline formula."""
-    writer.body.append(tex2mathml(node.astext()))
+    writer.body.append(tex2mathml(BRACKET_SIZE.sub("", node.astext())))
     raise SkipNode
 
 
 def formula(writer, node):
     """Write a formula on lines of its own."""
-    writer.body.append(f'<div class="formula">{tex2mathml(node.astext(), as_block=True)}</div>')
+    mathml = tex2mathml(BRACKET_SIZE.sub("", node.astext()), as_block=True)
+    writer.body.append(f'<div class="formula">{mathml}</div>')
     raise SkipNode
