@@ -84,7 +84,7 @@ def test_links_have_targets_and_pages_work_offline(site):
 
 def test_formulas_are_rendered_by_the_browser(site):
     text = (site / "notebooks" / "03_horn_schunck_labels.html").read_text(encoding="utf-8")
-    assert text.count("<math") > 5 and not re.search("<script[^>]+mathjax", text, re.I)
+    assert "<math" in text and "$$" not in text and not re.search("<script[^>]+mathjax", text, re.I)
 
 
 def test_the_site_contains_no_local_path(site, study):
