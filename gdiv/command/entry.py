@@ -1,6 +1,5 @@
 """Entry of the ``gdiv`` command: run a subcommand; a failure gives one line and a status."""
 
-import argparse
 import atexit
 import ctypes
 import errno
@@ -9,32 +8,13 @@ import os
 import sys
 import warnings
 from contextlib import suppress
-from pkgutil import resolve_name
+
+import click
 
 from gdiv.base.errors import FixableError, redacted
-from gdiv.base.home import expand_home
 from gdiv.base.installation import OWN_CATALOG, environment, has_address_cap
-from gdiv.command.parser import make_parser
+from gdiv.command.commands import gdiv_command
 
-#: Function of each subcommand. Only that which runs is imported, with the libraries that it needs.
-COMMANDS = {
-    "glacier": "gdiv.command.stacks:solve_glacier",
-    "stack": "gdiv.command.stacks:solve_folder",
-    "pair": "gdiv.command.scenes:compute_pair",
-    "items": "gdiv.command.scenes:describe_folder",
-    "sample": "gdiv.command.scenes:render_sample",
-    "export": "gdiv.command.export:export_product",
-    "series": "gdiv.command.changes:write_series",
-    "region": "gdiv.command.regions:plan_or_run",
-    "run": "gdiv.command.studies:run_named",
-    "check": "gdiv.command.studies:check",
-    "clean": "gdiv.command.studies:clean",
-    "search": "gdiv.command.studies:search_scenes",
-    "notebooks": "gdiv.command.studies:copy_notebooks",
-    "glaciers": "gdiv.command.lists:show_glaciers",
-    "sources": "gdiv.command.lists:show_sources",
-    "catalog": "gdiv.command.lists:show_catalogs",
-}
 #: Exit status after an interruption and after a closed pipe: 128 plus the signal, as in shells.
 INTERRUPTED = 130
 CLOSED_PIPE = 141
@@ -57,17 +37,16 @@ def main(argv: list[str] | None = None) -> int:
     for stream in (sys.stdout, sys.stderr):
         if hasattr(stream, "reconfigure"):  # not every terminal can display accented names
             stream.reconfigure(errors="replace")
-    arguments = argparse.Namespace(command="")
+    context = click.Context(gdiv_command, info_name="gdiv", **gdiv_command.context_settings)
     try:
-        try:
-            make_parser().parse_args(argv, arguments)
-            _run(arguments)
-        finally:
-            print(end="", flush=True)  # unlike sys.stdout.flush, also where stdout is closed
+        _invoke(context, sys.argv[1:] if argv is None else list(argv))
+    except click.UsageError as error:
+        advice = f"See '{(error.ctx or context).command_path} --help'."
+        return _fail(" ".join([*error.format_message().split(), advice]), error.exit_code)
     except FixableError as error:
         return _fail(str(error))
     except KeyboardInterrupt:
-        return _fail(f"stopped{RESUMES if arguments.command in RESUMED else ''}", INTERRUPTED)
+        return _fail("stopped" + RESUMES * (context.invoked_subcommand in RESUMED), INTERRUPTED)
     except MemoryError:
         return _fail("the memory is full; allow more of it, or use a smaller area")
     except BrokenPipeError:  # the reader, such as `head`, has gone
@@ -79,20 +58,20 @@ def main(argv: list[str] | None = None) -> int:
     return 0
 
 
-def _run(arguments: argparse.Namespace) -> None:
-    # A shell leaves the tilde in --output=~/velocity, and in quotes.
-    arguments = argparse.Namespace(**expand_home(vars(arguments)))
+def _invoke(context: click.Context, words: list[str]) -> None:
+    """Bypass Click's own entry, which gives an interruption and a closed pipe the status 1."""
     # A user of the command does not need the line of code that issued a warning.
     usual_format = warnings.formatwarning
     warnings.formatwarning = lambda message, *_: f"note: {message}\n"
-    # The notebooks' kernels inherit the variable.
-    own = arguments.catalog or os.environ.get(OWN_CATALOG)
+    # Figures ignore the user's style, such as text set by LaTeX; --catalog ends with the command.
+    variables = {"MATPLOTLIBRC": os.devnull, OWN_CATALOG: os.environ.get(OWN_CATALOG)}
     try:
-        # Figures do not follow the user's own style, such as text set by LaTeX.
-        with environment(**{OWN_CATALOG: own, "MATPLOTLIBRC": os.devnull}):
-            resolve_name(COMMANDS[arguments.command])(arguments)
+        with environment(**variables), context, suppress(click.exceptions.Exit):  # after the help
+            gdiv_command.parse_args(context, words)
+            gdiv_command.invoke(context)
     finally:
         warnings.formatwarning = usual_format
+        print(end="", flush=True)  # unlike sys.stdout.flush, also where stdout is closed
 
 
 def _fail(message: str, status: int = 1) -> int:

@@ -1,89 +1,94 @@
-"""Commands that plan or run a study, and check or remove stored results."""
+"""Turn the options of ``gdiv run`` into the arguments of a study, and say where to read it."""
 
-import argparse
 import shlex
+from collections.abc import Sequence
 from pathlib import Path
+from typing import Any
 
-from gdiv.base.errors import StudyError, listed
-from gdiv.base.files import hash_parts
-from gdiv.base.installation import OWN_CATALOG, environment
-from gdiv.jobs.output_folder import check_outputs
-from gdiv.study import run, upkeep
+from gdiv.base.errors import MissingPackageError, StudyError, require_installed
+from gdiv.base.files import hash_parts, read_text
+from gdiv.base.installation import OWN_CATALOG, checkout, environment
+from gdiv.catalog import own_catalog
 from gdiv.study.front_page import summarise_study
 from gdiv.study.opening import choose_folder
 from gdiv.study.own_glacier import describe_folder
+from gdiv.study.records import PAGE
+from gdiv.study.run import copy_notebooks, run_study
 
 
-def run_named(arguments: argparse.Namespace) -> None:
-    """Run a study, and print its main results and their location."""
-    a, catalog = arguments, {}
-    if a.scenes:
-        outline = Path(a.outline) if a.outline else None
-        a.glacier, own, items = describe_folder(
-            Path(a.scenes), outline, a.bands, a.aligned, a.max_speed
+def run_and_report(
+    scenes: str,
+    outline: str,
+    bands: str,
+    aligned: bool,
+    max_speed: float,
+    parameter: Sequence[str],
+    **study: Any,
+) -> None:
+    """Run a study of a glacier, or of a folder of `scenes`; `study` is for `gdiv.run_study`."""
+    if faulty := [each for each in parameter if "=" not in each[1:]]:
+        raise StudyError(f"-p {faulty[0]} must have the form NAME=VALUE")
+    parameters = dict(each.split("=", 1) for each in parameter)
+    parameters |= {name: given for name in ("years", "season") if (given := study.pop(name))}
+    study["workspace"], catalog = study.pop("output"), own_catalog()
+    if scenes:
+        if study["glacier"] or study["source"]:
+            raise StudyError("--scenes replaces GLACIER and --source; omit both")
+        if catalog:
+            raise StudyError(
+                f"--scenes writes its own catalog; omit {catalog}, or name one of its glaciers and "
+                "--source FOLDER/items.json"
+            )
+        ice = Path(outline) if outline else None
+        key, catalog, items = describe_folder(Path(scenes), ice, bands, aligned, max_speed)
+        name = f"{key}-{hash_parts(str(catalog.parent))[:6]}"  # many folders are called scenes
+        workspace = choose_folder(name, study["profile"], "", study["workspace"])
+        study |= {"glacier": key, "source": str(items), "workspace": str(workspace)}
+        _show_entry(catalog, study)
+    elif outline or bands or aligned:
+        raise StudyError("--outline, --bands and --aligned require --scenes FOLDER")
+    elif not study["glacier"]:
+        raise StudyError(
+            "name a glacier of the catalog (see `gdiv glaciers`), any other, or a folder: "
+            "gdiv run --scenes FOLDER --outline FILE; for only a velocity: gdiv glacier NAME"
         )
-        a.source, catalog = str(items), {OWN_CATALOG: str(own)}
-        a.workspace = (
-            a.workspace or f"runs/{a.glacier}-{hash_parts(str(own.parent))[:6]}-{a.profile}"
-        )
-    given = dict(each.partition("=")[::2] for each in a.parameter)
-    given |= {key: each for key, each in (("years", a.years), ("season", a.season)) if each}
-    with environment(**catalog):
-        folder = run.run_study(
-            a.glacier,
-            a.profile,
-            a.source,
-            a.workspace,
-            a.only,
-            given,
-            cluster=a.cluster,
-            store=a.store,
-            train_on_cpu=a.train_on_cpu,
-            overwrite=a.overwrite,
-            notebooks=a.notebooks,
-        )
-    print(f"\n{summarise_study(folder)}\n\nresults: {folder}")
-    if (folder / "index.html").exists():
-        print(f"start with: {folder / 'index.html'}")
-    print(f"open the notebooks: jupyter lab {shlex.quote(str(folder))}")
+    with environment(**{OWN_CATALOG: str(catalog) if catalog else None}):
+        _report(run_study(parameters=parameters, **study))
 
 
-def copy_notebooks(arguments: argparse.Namespace) -> None:
-    """Copy the notebooks and the tutorials."""
-    run.copy_notebooks(Path(arguments.folder))
-    print(f"the notebooks are in {arguments.folder}")
+def _show_entry(catalog: Path, study: dict[str, Any]) -> None:
+    command = ["gdiv", "run", study["glacier"], "--catalog", str(catalog)]
+    for name in ("profile", "source", "workspace"):
+        command += [f"--{name}", study[name]]
+    print(f"\ncatalog entry in {catalog}:\n{read_text(catalog)}")
+    print(f"after editing it, run: {shlex.join(command)}\n")
 
 
-def search_scenes(arguments: argparse.Namespace) -> None:
-    """Print the scenes that a run would use."""
-    run.plan_study(arguments.glacier, arguments.profile, arguments.source)
-
-
-def _folder(a: argparse.Namespace) -> Path:
-    if Path(a.glacier).is_dir():
-        return Path(a.glacier).resolve()
-    return choose_folder(a.glacier, a.profile, a.source, a.workspace)
-
-
-def check(arguments: argparse.Namespace) -> None:
-    """Check the results of a run, a stack or a pair."""
-    folder = _folder(arguments)
-    found = upkeep.check_study(folder) if upkeep.is_study(folder) else check_outputs(folder)
-    if not found or upkeep.is_unfinished(folder):
-        raise StudyError(f"{folder} is unfinished, or has no record of its results")
-    if faults := [f"{name}: {fault}" for name, fault in found.items() if fault]:
-        raise StudyError("\n  ".join(["damaged or out of date:", *faults]))
-    print(f"{len(found)} results in {folder} are undamaged")
-
-
-def clean(arguments: argparse.Namespace) -> None:
-    """Remove a run, except for the user's files."""
-    folder = _folder(arguments)
-    if not upkeep.is_study(folder):
-        raise StudyError(f"{folder} is not a run folder; nothing was changed")
-    if kept := upkeep.clean_study(folder):
-        print(
-            f"removed the results in {folder}; these files may be yours, and stay: {listed(kept)}"
-        )
+def _report(folder: Path) -> None:
+    if summary := summarise_study(folder):
+        print(f"\n{summary}")
+    results = _relative_if_below(folder, Path.cwd())
+    # The page is moved away once its answer is out of date.
+    executed = (results / "notebooks").glob("[0-9][0-9]_*.ipynb")
+    first = results / PAGE if (results / PAGE).exists() else max(executed, default=results)
+    print(f"\nresults: {results}\nstart with: {first}")
+    if root := checkout():
+        study = shlex.quote(_relative_if_below(folder, root).as_posix())
+        print(f"open the notebooks: make lab STUDY={study}{f' (in {root})' * (root != Path.cwd())}")
     else:
-        print(f"removed {folder}")
+        print(f"open the notebooks: jupyter lab {shlex.quote(str(results))}")
+
+
+def _relative_if_below(folder: Path, base: Path) -> Path:
+    return folder.relative_to(base) if folder.is_relative_to(base) else folder
+
+
+def copy_and_advise(folder: Path) -> None:
+    """Copy the notebooks, and say how to open them."""
+    copy_notebooks(folder)
+    print(f"the notebooks are in {folder}")
+    try:
+        require_installed("study", "opening them", "jupyterlab", "papermill", "hvplot", "torch")
+    except MissingPackageError as error:
+        print(f"note: {error}")
+    print(f"open them with: jupyter lab {shlex.quote(str(folder))}")

@@ -113,7 +113,7 @@ def choose_glacier(
     if max_scenes < 1:
         raise StudyError(f"--max-scenes must be at least 1, got {max_scenes}")
     years = _parse_years(years)
-    days = _parse_season(season) if season else None
+    days = parse_season(season) if season else None
     sources = _list_sources(source, years)
     glacier = _find(glacier, sources[0], years)
     print(f"glacier: {glacier}")
@@ -148,7 +148,8 @@ def _parse_years(given: Any) -> list[int] | None:
     return years
 
 
-def _parse_season(season: Sequence[str]) -> Season:
+def parse_season(season: Sequence[str]) -> Season:
+    """Read the first and the last day of a season, also from one text."""
     try:
         start, end = season.replace(",", " ").split() if isinstance(season, str) else season
         return Season(start=start, end=end)

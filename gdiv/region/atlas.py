@@ -7,15 +7,15 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.files import hash_file, read_record
+from gdiv.base.hashes import hash_values
 from gdiv.base.safe_writing import remove
 from gdiv.figures.region_page import MAX_CELLS, render_atlas_page
 from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, is_unfinished
 from gdiv.jobs.outputs import REPORT, save_product
 from gdiv.jobs.replaced import Replaced
 from gdiv.maps.export import STORE
+from gdiv.region.folders import ATLAS, OUTLINE, PAGE, PRODUCTS, list_sheets
 from gdiv.region.mosaic import Lattice, lattice_of, open_mean, write_mosaic
-from gdiv.region.plan import ATLAS, OUTLINE, PAGE, PRODUCTS, list_sheets
-from gdiv.study.runner.freshness import recipe_hash
 
 #: Folder of a region that holds a mosaic until its files are written.
 SCRATCH = ".mosaic"
@@ -41,7 +41,7 @@ def write_atlas(table: pd.DataFrame, replaced: Replaced) -> None:
 def _write_sheet(glaciers: dict[str, xr.Dataset], table: pd.DataFrame, replaced: Replaced) -> None:
     region = replaced.folder.parent
     products = {key: region / key / PRODUCTS for key in glaciers}
-    recipe = recipe_hash(table.to_csv(), [hash_file(p / CHECKSUMS) for p in products.values()])
+    recipe = hash_values(table.to_csv(), [hash_file(p / CHECKSUMS) for p in products.values()])
     remove(region / SCRATCH)
     if _is_current(replaced.folder, recipe):
         return

@@ -13,7 +13,7 @@ from odc.geo.geobox import GeoBox
 from scipy.sparse.csgraph import connected_components
 
 from gdiv.base.errors import FixableError, SceneError
-from gdiv.catalog import Glacier, Source, load_catalog
+from gdiv.catalog import Glacier, load_catalog
 from gdiv.pixels.windows import Window
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.archive_stack import ArchiveStack
@@ -22,8 +22,8 @@ from gdiv.scenes.choose import most_scenes_of
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
 from gdiv.scenes.placing import cover
-from gdiv.study.opening import default_source, resolve_source
-from gdiv.study.study import Study
+from gdiv.scenes.sources import default_source, resolve_source
+from gdiv.study.site import Site
 
 #: Longest side of a group, m. It spans a massif and three blocks of an archive's files; over a
 #: larger area, one choice of clear scenes would suit fewer glaciers.
@@ -32,6 +32,8 @@ MAX_SIDE = 30_000.0
 TOUCHING = 40.0
 #: Fields of a catalog entry in which the glaciers of a group agree.
 SHARED = {"epsg", "wkt", "tile", "season", "years", "source", "dem"}
+#: Reason why a glacier cannot run.
+ONE_DATE = "a stack needs readable scenes of two dates; widen the years or the season"
 
 
 def group_glaciers(keys: Sequence[str], source: str) -> list[list[str]]:
@@ -73,35 +75,30 @@ def _gather(boxes: dict[str, shapely.Geometry]) -> list[list[str]]:
 class Group:
     """The outlines and the scenes of a group. No pixel is read here."""
 
-    def __init__(self, studies: Sequence[Study]) -> None:
-        self.studies = {study.key: study for study in studies}
-        self._first = studies[0]
-        self.max_scenes = most_scenes_of(self._first.source)
+    def __init__(self, sites: Sequence[Site]) -> None:
+        self.sites = {site.key: site for site in sites}
+        self.source = sites[0].archive
+        self.max_scenes = most_scenes_of(sites[0].source)
         #: Catalog entry with the box of all glaciers.
-        self.entry = self._merge(list(self.studies))
-
-    @cached_property
-    def source(self) -> Source:
-        """The source of the scenes; a twin is rendered."""
-        return self._first.scene_source()
+        self.entry = self._merge(list(self.sites))
 
     def _merge(self, keys: Sequence[str]) -> Glacier:
-        boxes = np.array([self.studies[key].glacier.bbox for key in keys])
+        boxes = np.array([self.sites[key].glacier.bbox for key in keys])
         box = (*boxes[:, :2].min(0).tolist(), *boxes[:, 2:].max(0).tolist())
-        return self.studies[keys[0]].glacier.model_copy(update={"bbox": box})
+        return self.sites[keys[0]].glacier.model_copy(update={"bbox": box})
 
     def outline(self, keys: Sequence[str]) -> gpd.GeoDataFrame:
         """Join the outlines of some glaciers, each within its box."""
         parts = []
-        for study in (self.studies[key] for key in keys):
-            box = study_grid(study.glacier.bbox, study.glacier.crs)
-            parts.append(study.outline(box).clip(box.extent.geom))
+        for site in (self.sites[key] for key in keys):
+            box = study_grid(site.glacier.bbox, site.glacier.crs)
+            parts.append(site.read_outline(box).clip(box.extent.geom))
         return pd.concat(parts)
 
     @cached_property
     def _shapes(self) -> dict[str, shapely.Geometry]:
         shapes = {}
-        for key in self.studies:
+        for key in self.sites:
             with suppress(FixableError):  # an unusable outline fails only its own glacier
                 shapes[key] = self.outline([key]).union_all()
         return shapes
@@ -109,13 +106,13 @@ class Group:
     @cached_property
     def complexes(self) -> list[list[str]]:
         """The glaciers, divided into sets of connected ice."""
-        if len(self.studies) == 1 or not self._shapes:  # a twin has no outline yet
-            return [[key] for key in self.studies]
+        if len(self.sites) == 1 or not self._shapes:  # a twin has no outline yet
+            return [[key] for key in self.sites]
         keys = np.array(list(self._shapes))
         shapes = np.array(list(self._shapes.values()))
         shapely.prepare(shapes)
         count, labels = connected_components(shapely.dwithin(shapes[:, None], shapes, TOUCHING))
-        unusable = [[key] for key in self.studies if key not in self._shapes]
+        unusable = [[key] for key in self.sites if key not in self._shapes]
         return [keys[labels == n].tolist() for n in range(count)] + unusable
 
     @cached_property
@@ -134,10 +131,10 @@ class Group:
     @cached_property
     def scenes(self) -> ArchiveStack:
         """One scene of each acquisition, on the grid of the group."""
-        grid = self.grid(list(self.studies))
-        ice = make_masks(self.outline(list(self._shapes or self.studies)), grid, 0).glacier
+        grid = self.grid(list(self.sites))
+        ice = make_masks(self.outline(list(self._shapes or self.sites)), grid, 0).glacier
         boxes = np.zeros(ice.shape, bool)  # each glacier stores the cube of its whole box
-        for key in self.studies:
+        for key in self.sites:
             with suppress(SceneError):  # a glacier without a grid fails alone, when it is solved
                 boxes[cover(grid, self.grid([key]))] = True
         scenes = ArchiveStack(self.items, self.source, self.entry, grid, ice.values, boxes)

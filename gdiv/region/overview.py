@@ -18,7 +18,7 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 from gdiv.base.escaping import encode_csv, escape_figure
 from gdiv.base.safe_writing import Content, encode_shapes
 from gdiv.figures.style import QUANTITY, SPEED, styled
-from gdiv.region.plan import OUTLINE, PRODUCTS, TABLE
+from gdiv.region.folders import OUTLINE, PRODUCTS, TABLE
 from gdiv.scenes.grid import box_polygon
 
 #: Files that `plan_summary` may make.

@@ -1,171 +1,38 @@
-"""Plan a region: a catalog entry for each glacier of an inventory, and the cost of running it."""
+"""Plan a region: count the work of each glacier, and state its cost."""
 
+import math
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import NamedTuple
 
-import geopandas as gpd
+import numpy as np
 import pandas as pd
-import pyproj
 import shapely
-from pydantic import ValidationError
 
-from gdiv.base.errors import InputError, StudyError, counted, listed
-from gdiv.base.safe_writing import remove_parts, write_shapes
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import FixableError, StudyError, UnreachableError, counted
 from gdiv.catalog import Glacier, Profile, load_catalog
-from gdiv.jobs.output_folder import CHECKSUMS
-from gdiv.jobs.replaced import Replaced
-from gdiv.region.costs import Estimate, estimate_rendered, estimate_stacks
-from gdiv.scenes.by_place import find_climate
-from gdiv.scenes.grid import box_polygon, choose_projection, study_grid
-from gdiv.scenes.masks import SURROUNDINGS
-from gdiv.scenes.outlines import RGI_COLUMNS, middle_of_years, read_inventory
-from gdiv.scenes.spelling import match_names, suggest_names
-from gdiv.study.opening import default_source, resolve_source
-from gdiv.study.own_glacier import key_of
+from gdiv.jobs.costs import Cost, estimate_stack
+from gdiv.region.folders import ATLAS
+from gdiv.region.groups import ONE_DATE, Group, group_glaciers
+from gdiv.scenes.choose import list_tiles
+from gdiv.scenes.fetch import BAND_BYTES
+from gdiv.scenes.grid import box_polygon, study_grid
+from gdiv.scenes.stac_items import Item, read_box, read_id
+from gdiv.stack.pairing import choose_pairs
+from gdiv.study.opening import find_site
 
-#: Files of the plan and of the results in the folder of a region.
-PLAN = "plan.csv"
-TABLE = "summary.csv"
-#: File with the summary of a finished glacier, folder of its products, and its outline among them.
-SUMMARY = "summary.json"
-PRODUCTS = "products"
-OUTLINE = "outline.geojson"
-#: Folder of the atlas, and its page. Further grids have the folders ``atlas.2`` and so on.
-ATLAS = "atlas"
-PAGE = "index.html"
-#: Default prices in US dollars: one core-hour, and storage of one gigabyte for a month. Order of
-#: magnitude of large cloud providers in 2026.
-CORE_HOUR = 0.05
-GIGABYTE_MONTH = 0.023
 MEGA, GIGA = 1e6, 1e9
-#: Default minimum area of a glacier, km².
-MIN_AREA = 1.0
-#: Columns with the name of a glacier, in lower case.
-NAME_COLUMNS = ("name", "glac_name", "display_name", "glacier", "glacier_name")
-#: Expected range of speed, m/yr, which sets the colours of maps.
-SPEED = [0, 200]
-#: Square metres of a square kilometre.
-KM2 = 1e6
-#: Equal-area projection used to measure outlines.
-EQUAL_AREA = 6933
+#: Part of its box that the ice of a twin is assumed to cover; its outline is not yet rendered.
+TWIN_ICE = 0.3
 
 
-def list_sheets(folder: Path) -> list[Path]:
-    """List the folders of the atlas of a region, one per grid."""
-    folders = [folder / ATLAS, *sorted(folder.glob(f"{ATLAS}.*"))]
-    return [each for each in folders if (each / CHECKSUMS).exists()]
+class Estimate(NamedTuple):
+    """Pixels of a scene and the cost of one glacier, or the reason why it cannot run."""
 
-
-def describe_glaciers(
-    outlines: Path,
-    years: Sequence[int],
-    folder: Path,
-    min_area: float = MIN_AREA,
-    season: tuple[str, str] | None = None,
-    only: str = "",
-) -> dict[str, dict[str, Any]]:
-    """Make catalog entries by key for the glaciers of at least `min_area` km², largest first.
-
-    `outlines` is a file such as a region of the Randolph Glacier Inventory; those of each glacier
-    and its neighbours are written to `folder`. `years` are the first and last season year, and
-    `season` is the first and last day (MM-DD) of each, by default as for `gdiv glacier`. `only`
-    selects glaciers of any area, as in `select_glaciers`.
-    """
-    try:
-        ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
-    except InputError as error:
-        raise StudyError(f"the {error}") from None
-    ice = ice.assign(km2=ice.to_crs(EQUAL_AREA).area / KM2).reset_index(drop=True)
-    ice["label"] = _read_names(ice)
-    ice["identifier"] = _identifiers(ice)
-    is_chosen = select_glaciers(only, ice[["label", "identifier"]]) if only else ice.km2 >= min_area
-    chosen = ice[is_chosen].sort_values("km2", ascending=False)
-    if chosen.empty:
-        raise StudyError(
-            f"{outlines} has no glacier of at least {min_area:g} km²; lower --min-area"
-        )
-    rule = f"named {only}" if only else f"of at least {min_area:g} km²"
-    print(f"glaciers {rule}: {len(chosen)} of {len(ice)}")
-    folder.mkdir(parents=True, exist_ok=True)
-    remove_parts(folder)
-    replaced = Replaced(folder.parent)
-    entries: dict[str, dict[str, Any]] = {}
-    for row in chosen.itertuples():
-        key = key_of(str(row.identifier))
-        if key in entries or key in (folder.name, ATLAS):  # names may differ by case or signs alone
-            key += f"-{row.Index + 1}"
-        entry = _entry(row, years, season)
-        try:
-            Glacier(**entry)
-        except ValidationError as error:
-            reasons = "; ".join(each["msg"] for each in error.errors())
-            raise StudyError(f"glacier {key} is not a valid catalog entry: {reasons}") from None
-        around = ice[ice.intersects(box_polygon(entry["bbox"]))]
-        file = folder / f"{key}.gpkg"
-        columns = {"RGIId": around.identifier, "geometry": around.geometry}
-        replaced.set_aside([f"{folder.name}/{file.name}"])  # the user may have edited it
-        write_shapes(gpd.GeoDataFrame(columns, crs=4326), file, driver="GPKG")
-        entries[key] = entry | {"outline": str(file.resolve())}
-    return entries
-
-
-def _read_names(ice: gpd.GeoDataFrame) -> "pd.Series[str]":
-    """Name of each glacier from the first column that has one; empty without."""
-    names = pd.Series("", ice.index)
-    for column in ice.columns[ice.columns.str.lower().isin(NAME_COLUMNS)]:
-        texts = ice[column].map(lambda name: "" if pd.isna(name) else " ".join(str(name).split()))
-        names = names.where(names != "", texts)
-    return names
-
-
-def _identifiers(ice: gpd.GeoDataFrame) -> list[str]:
-    """Identifiers of the inventory, else names, else numbers; repeated ones are counted."""
-    values = ice.label.where(ice.label != "", [f"glacier-{n + 1}" for n in range(len(ice))])
-    for name in ice.columns:
-        if name.lower() in RGI_COLUMNS and ice[name].notna().all():
-            values = ice[name].astype(str)
-            break
-    repeated = values.groupby(values).cumcount()
-    return [f"{v}-{n + 1}" if n else v for v, n in zip(values, repeated, strict=True)]
-
-
-def select_glaciers(only: str, names: pd.DataFrame) -> "pd.Series[bool]":
-    """Mark the rows that have one of some names, separated by commas, in any of their columns."""
-    spellings = names.stack()
-    chosen = pd.Series(False, names.index)
-    for name in map(str.strip, only.strip(", ").split(",")):
-        matches = match_names(name, spellings) & (spellings != "")
-        if not matches.any():
-            similar = suggest_names(name, spellings) or spellings[spellings != ""]
-            raise StudyError(
-                f"--only: no glacier is named {name!r}; the file has {listed(similar)}"
-            )
-        chosen |= matches.groupby(level=0).any()
-    return chosen
-
-
-def _entry(row: Any, years: Sequence[int], season: tuple[str, str] | None) -> dict[str, Any]:
-    point = row.geometry.representative_point()
-    epsg = choose_projection(point.x, point.y)
-    to_metres = pyproj.Transformer.from_crs(4326, epsg, always_xy=True)
-    # Use the shape, not its box, which would span the world across 180 degrees.
-    shape = shapely.transform(row.geometry, to_metres.transform, interleaved=False)
-    west, south, east, north = shapely.box(*shape.bounds).buffer(SURROUNDINGS).bounds
-    box = to_metres.transform_bounds(west, south, east, north, direction="INVERSE")
-    climate = find_climate(point.x, point.y)
-    start, end = season or (climate.start, climate.end)
-    return {
-        "label": row.label or row.identifier,
-        "country": "",
-        "rgi": str(row.identifier),
-        "bbox": [round(side, 5) for side in box],
-        "epsg": epsg,
-        "season": {"start": start, "end": end},
-        "pairing": {"rule": "annual"},
-        "years": {"train": list(years), "validation": list(years)},
-        "speed": SPEED,
-    }
+    pixels: int
+    cost: Cost = Cost()
+    reason: str = ""
 
 
 def plan_region(
@@ -175,16 +42,68 @@ def plan_region(
 
     ``box`` is in km²; ``reason`` is set if the glacier cannot run. `folder` is that of the region.
     """
-    chosen: Profile = load_catalog().pick("profiles", profile)
+    chosen = load_catalog().pick("profiles", profile)
     if ATLAS in glaciers:
         raise StudyError(f"the key {ATLAS} is the folder of the mosaic; rename it in the catalog")
-    names = {
-        key: source or default_source(load_catalog().pick("glaciers", key)) for key in glaciers
-    }
-    twins = {name for name in set(names.values()) if resolve_source(name).kind == "twin"}
-    costs = {key: estimate_rendered(key, chosen) for key in glaciers if names[key] in twins}
-    costs |= estimate_stacks([key for key in glaciers if key not in costs], profile, source, folder)
-    return pd.DataFrame([_as_row(key, costs[key]) for key in glaciers])
+    estimates: dict[str, Estimate] = {}
+    unreachable = ""  # ask a service that does not respond only once
+    for keys in group_glaciers(glaciers, source):
+        try:
+            sites = [find_site(key, source, folder / key) for key in keys]
+            if sites[0].is_twin:  # which is alone in its group
+                estimates[keys[0]] = _estimate_twin(sites[0].glacier, chosen)
+            elif unreachable:
+                raise UnreachableError(unreachable)
+            else:
+                group = Group(sites)
+                estimates |= {key: _estimate_member(group, key) for key in keys}
+        except FixableError as error:
+            estimates |= dict.fromkeys(keys, Estimate(0, reason=str(error)))
+            unreachable = str(error) if isinstance(error, UnreachableError) else unreachable
+    return pd.DataFrame([_as_row(key, estimates[key]) for key in glaciers])
+
+
+def _estimate_twin(entry: Glacier, profile: Profile) -> Estimate:
+    """Estimate a twin by the number of scenes that a profile renders."""
+    pixels = math.prod(study_grid(entry.bbox, entry.crs).shape)
+    rendered = entry.twin.years if entry.twin else []
+    usable = profile.usable_scenes
+    seasons = [year for year in entry.years.spanned if year in rendered]
+    times: list[float] = []  # years; the scenes are assumed to be spread evenly over each season
+    for year in seasons:
+        first, last = entry.season.dates(year)
+        count = usable[min(rendered.index(year), len(usable) - 1)]
+        times.extend(year + np.linspace(0, (last - first).days / DAYS_PER_YEAR, count))
+    pairs = len(choose_pairs(np.array(times) - times[0]))
+    cost = estimate_stack(TWIN_ICE * pixels, len(times), len(seasons), pixels)
+    return Estimate(pixels, cost._replace(pairs=pairs, read=len(times) * pixels * BAND_BYTES))
+
+
+def _estimate_member(group: Group, key: str) -> Estimate:
+    """Estimate a glacier if no scene is overcast, with its share of the group's reading."""
+    pixels = math.prod(group.grid([key]).shape)
+    try:
+        stack, outline = group.scenes, group.outline([key])
+        read = group.missing_bytes
+    except FixableError as error:
+        return Estimate(pixels, reason=str(error))
+    shape = outline.to_crs(4326).union_all()
+    covering = {read_id(item) for item in stack.items if _covers(item, shape)}
+    is_shown = [not covering.isdisjoint(list_tiles(scene)) for scene in stack.used.itertuples()]
+    used = stack.used[is_shown]
+    used = used.groupby("season_year").head(group.max_scenes)
+    if used.date.dt.date.nunique() < 2:
+        return Estimate(pixels, reason=ONE_DATE)
+    years = (used.date - used.date.min()).dt.days.to_numpy() / DAYS_PER_YEAR
+    ice = outline.union_all().area / stack.grid.resolution.x**2
+    share = min(ice / max(stack.ice.sum(), 1), 1)
+    cost = estimate_stack(ice, len(used), used.season_year.nunique(), pixels)
+    return Estimate(pixels, cost._replace(pairs=len(choose_pairs(years)), read=read * share))
+
+
+def _covers(item: Item, shape: shapely.Geometry) -> bool:
+    box = read_box(item)
+    return box is None or bool(box_polygon(box).intersects(shape))
 
 
 def _as_row(key: str, estimate: Estimate) -> dict[str, object]:
@@ -205,9 +124,7 @@ def _as_row(key: str, estimate: Estimate) -> dict[str, object]:
     }
 
 
-def summarise_plan(
-    plan: pd.DataFrame, core_hour: float = CORE_HOUR, gigabyte_month: float = GIGABYTE_MONTH
-) -> str:
+def summarise_plan(plan: pd.DataFrame, core_hour: float, gigabyte_month: float) -> str:
     """State the totals of a plan, and its cost per 1000 km² of boxes; prices are in US dollars."""
     total = plan[["scenes", "pairs", "gigabytes_read", "core_hours", "gigabytes_stored"]].sum()
     runnable = plan[plan.reason == ""]

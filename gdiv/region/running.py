@@ -17,6 +17,7 @@ from typing import Any, TypeAlias
 import pandas as pd
 
 from gdiv.base.errors import counted
+from gdiv.base.hashes import hash_values
 from gdiv.base.installation import environment
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.catalog import load_catalog
@@ -24,14 +25,12 @@ from gdiv.jobs.output_folder import holding, mark_unfinished, write_outputs
 from gdiv.jobs.replaced import Replaced
 from gdiv.maps.rounding import format_value
 from gdiv.region.atlas import write_atlas
-from gdiv.region.glacier import compute_glacier
 from gdiv.region.groups import group_glaciers
+from gdiv.region.one_glacier import compute_glacier
 from gdiv.region.overview import SUMMARY_FILES, plan_summary
 from gdiv.region.together import Complex, FetchedGroup
 from gdiv.stack import blocks
-from gdiv.study.opening import open_study
-from gdiv.study.runner.freshness import recipe_hash
-from gdiv.study.study import Study
+from gdiv.study.opening import find_site
 
 #: Columns of the summary of a region. The last three are the mean speed that a report states, its
 #: error, and the trusted part of the ice.
@@ -79,7 +78,7 @@ def run_region(
         replaced = Replaced(folder)
         write_atlas(table, replaced)
         files = plan_summary(table, folder)
-        write_outputs(replaced, files, recipe_hash(table.to_csv()), SUMMARY_FILES)
+        write_outputs(replaced, files, hash_values(table.to_csv()), SUMMARY_FILES)
     return table
 
 
@@ -170,27 +169,26 @@ class _Task:
         keys = self.groups[first]
         with _logging_to(self.region / first):
             try:
-                studies = [open_study(k, self.profile, self.source, self.region / k) for k in keys]
-                group = FetchedGroup(studies)
+                group = FetchedGroup([find_site(k, self.source, self.region / k) for k in keys])
             except Exception as error:
                 reason = _explain(error)
                 return {key: _failure(key, reason) for key in keys}
         rows: Rows = {}
         for connected in group.complexes:
             ice = Complex(group, connected)
-            rows |= {key: self._compute(group.studies[key], ice) for key in connected}
+            rows |= {key: self._compute(key, ice) for key in connected}
             if all(rows[key]["status"] == "done" for key in connected):
                 ice.remove_checkpoints()
         return rows
 
-    def _compute(self, study: Study, ice: Complex) -> dict[str, Any]:
-        store = f"{self.store.rstrip('/')}/{study.key}" if self.store else ""
-        with _logging_to(study.folder):
+    def _compute(self, key: str, ice: Complex) -> dict[str, Any]:
+        store = f"{self.store.rstrip('/')}/{key}" if self.store else ""
+        with _logging_to(self.region / key):
             try:
-                summary = compute_glacier(study, ice, store)
+                summary = compute_glacier(key, ice, self.profile, self.source, store)
             except Exception as error:
-                return _failure(study.key, _explain(error))
-        return {"glacier": study.key, "status": "done", "reason": ""} | summary
+                return _failure(key, _explain(error))
+        return {"glacier": key, "status": "done", "reason": ""} | summary
 
 
 def _line(row: dict[str, Any]) -> str:

@@ -10,39 +10,33 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.errors import SceneError, listed
+from gdiv.base.hashes import hash_values
 from gdiv.base.parallel import load_in_task
 from gdiv.jobs.outputs import Context
 from gdiv.jobs.solving import remove_checkpoints, solve_into, with_background
 from gdiv.pixels.windows import within
-from gdiv.region.costs import ONE_DATE
-from gdiv.region.groups import Group
+from gdiv.region.groups import ONE_DATE, Group
 from gdiv.region.member import cut_out
 from gdiv.scenes.archive_cube import select_clear
 from gdiv.scenes.archive_stack import NO_ICE
 from gdiv.scenes.clouds import with_masks
 from gdiv.scenes.masks import make_masks
 from gdiv.scenes.own_cube import standardise_cube
+from gdiv.scenes.stac_items import is_synthetic
 from gdiv.stack.product import describe_problem
 from gdiv.stack.seasons import Timeline
-from gdiv.study.runner.freshness import Inputs, recipe_hash, signatures
-from gdiv.study.stored.uses import OF_REGION
-from gdiv.study.study import Study
 
-
-def hash_inputs(study: Study) -> dict[str, str]:
-    """Sign the settings and the files that a region uses; a twin writes its own files."""
-    settings = Inputs(study).sign_settings({})
-    files = {} if study.source.kind == "twin" else signatures(study)
-    return {key: each for key, each in (settings | files).items() if key in OF_REGION.split()}
+#: The inputs of a glacier on which its stack depends.
+INPUTS = ("glacier", "scenes", "outline", "stable ground", "moving ground", "elevation")
 
 
 class FetchedGroup(Group):
     """A group whose pixels are fetched when the first of its glaciers needs them."""
 
     @cached_property
-    def recipe(self) -> str:
-        """Hash of the inputs of all glaciers, on which the choice of scenes depends."""
-        return recipe_hash(list(map(hash_inputs, self.studies.values())))
+    def hashes(self) -> dict[str, str]:
+        """Hash of the inputs of each glacier; the choice of scenes depends on all of them."""
+        return {key: hash_values(*map(site.hash_input, INPUTS)) for key, site in self.sites.items()}
 
     @cached_property
     def _fetched(self) -> xr.Dataset | SceneError:
@@ -64,8 +58,8 @@ class FetchedGroup(Group):
         if not cube.reflectance.size:
             raise SceneError(ONE_DATE)
         grid = self.scenes.grid[rows, columns]
-        ground = self.studies[keys[0]].stable_ground_on(grid)
-        moving = pd.concat([self.studies[key].moving_ground_on(grid) for key in keys])
+        ground = self.sites[keys[0]].read_stable_ground(grid)
+        moving = pd.concat([self.sites[key].read_moving_ground(grid) for key in keys])
         masks = make_masks(self.outline(keys), grid, ground=ground, moving=moving)
         masks.stable.values &= ~self.scenes.ice[rows, columns]
         cube = with_masks(cube, masks)
@@ -82,7 +76,7 @@ class Complex:
     def __init__(self, group: FetchedGroup, keys: Sequence[str]) -> None:
         self.group = group
         self._keys = keys
-        self._first = group.studies[keys[0]]  # its folder holds the solved blocks
+        self._first = group.sites[keys[0]]  # its folder holds the solved blocks
 
     @cached_property
     def _cube(self) -> xr.Dataset:
@@ -91,7 +85,8 @@ class Complex:
     @cached_property
     def _velocity(self) -> xr.Dataset:
         cube = self._cube
-        elevation = self._first.elevation_on(self.group.scenes.grid[self.group.window(self._keys)])
+        grid = self.group.scenes.grid[self.group.window(self._keys)]
+        elevation = self._first.read_elevation(grid, is_synthetic(self.group.items))
         if elevation is not None:
             cube = cube.assign(elevation=(("y", "x"), elevation))
         print(f"solving {listed(self._keys)} from {cube.sizes['scene']} scenes")

@@ -10,10 +10,9 @@ import pytest
 from damage import limited_files
 
 import gdiv
-from gdiv.command import main, parser
-from gdiv.command.entry import COMMANDS
+from gdiv.command import commands, main
 from gdiv.scenes import choose
-from gdiv.region import plan
+from gdiv.region import entries
 
 
 @pytest.mark.parametrize(
@@ -32,8 +31,7 @@ from gdiv.region import plan
         (["run", "synthetic", "--only", "42"], ["'42'", "00, 01, 02"]),
         (["run", "synthetic", "-p", "colour=red"], ["colour", "pair", "filter"]),
         (["run", "synthetic", "-p", "packed"], ["-p packed", "NAME=VALUE"]),
-        (["run", "synthetic", "-p", "packed=perhaps"], ["packed=perhaps", "true or false"]),
-        (["run", "synthetic", "--only", "00", "-p", "packed=true"], ["notebook 00", "'packed'"]),
+        (["run", "synthetic", "-p", "packed=perhaps"], ["packed=perhaps", "boolean"]),
         (["run", "synthetic", "--source", "https://"], ["https://", "has no host"]),
         (
             ["clean", "synthetic", "--workspace", "nowhere"],
@@ -55,10 +53,10 @@ def test_an_unknown_argument_is_reported_with_the_valid_ones(
 
 @pytest.mark.parametrize("number", [errno.ENOSPC, errno.EDQUOT, errno.EFBIG])
 def test_a_full_disk_is_reported_in_one_sentence(number, capsys, monkeypatch):
-    def fill(arguments):
+    def fill():
         raise OSError(number, os.strerror(number))
 
-    monkeypatch.setattr("gdiv.command.lists.show_sources", fill)
+    monkeypatch.setattr(commands.sources, "callback", fill)
     assert main(["sources"]) == 1
     assert capsys.readouterr().err == (
         "gdiv: the disk is full; free some space and repeat the command\n"
@@ -72,18 +70,19 @@ def test_lists_contain_all_entries(capsys):
         assert name in out
 
 
-def test_help_lists_every_command(capsys):
-    with pytest.raises(SystemExit):
-        main(["--help"])
-    commands = capsys.readouterr().out.partition("options:")[0].splitlines()
-    assert set(COMMANDS) <= {line.split()[0] for line in commands if line.strip()}
+@pytest.mark.parametrize("name", commands.gdiv_command.commands)
+def test_every_command_is_listed_and_has_its_help(name, capsys):
+    assert main(["--help"]) == 0 and f"\n  {name} " in capsys.readouterr().out
+    assert main([name, "-h"]) == 0 and f"gdiv {name} [OPTIONS]" in capsys.readouterr().out
 
 
-def test_help_shows_examples(capsys):
-    with pytest.raises(SystemExit):
-        main(["run", "--help"])
-    out = capsys.readouterr().out
-    assert "examples:" in out and "--profile smoke" in out and "ItemCollection" in out
+@pytest.mark.parametrize(("words", "resumes"), [("glacier Rhone", True), ("stack scenes", False)])
+def test_an_interruption_has_the_status_of_a_shell(words, resumes, monkeypatch, capsys):
+    def interrupt(**_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(getattr(commands, words.split()[0]), "callback", interrupt)
+    assert main(words.split()) == 130 and ("resumes" in capsys.readouterr().err) == resumes
 
 
 @pytest.mark.slow
@@ -137,14 +136,12 @@ def test_the_help_loads_no_solver_and_no_reader():
     command = [sys.executable, "-X", "importtime", "-m", "gdiv", "--help"]
     done = subprocess.run(command, capture_output=True, text=True, check=True)
     loaded = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
-    assert "gdiv.command.parser" in loaded
+    assert "gdiv.command.commands" in loaded
     assert loaded.isdisjoint({"gdiv.stack", "numba", "torch", "matplotlib", "rasterio", "pydantic"})
 
 
 def test_the_help_states_the_defaults_of_the_library():
-    assert parser.MAX_SCENES == choose.MAX_SCENES
-    for name in ("MIN_AREA", "CORE_HOUR", "GIGABYTE_MONTH"):
-        assert getattr(parser, name) == getattr(plan, name)
+    assert (commands.MAX_SCENES, commands.MIN_AREA) == (choose.MAX_SCENES, entries.MIN_AREA)
 
 
 def test_a_closed_output_raises_no_error(monkeypatch):
@@ -158,14 +155,14 @@ def test_a_user_style_does_not_affect_the_figures_of_a_command(tmp_path):
     (tmp_path / "style").write_text("text.usetex: True")
     environment = os.environ | {"MATPLOTLIBRC": str(tmp_path / "style")}
     code = """
-from gdiv.command.entry import COMMANDS, main
+from gdiv.command import commands, main
 
-def draw(arguments):
+def draw():
     from matplotlib import pyplot
     pyplot.title("a_b")
     pyplot.savefig("figure.png")
 
-COMMANDS["sources"] = "__main__:draw"
+commands.sources.callback = draw
 main(["sources"])
 """
     subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=environment, check=True)

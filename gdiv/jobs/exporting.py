@@ -1,7 +1,7 @@
 """The command ``gdiv export``: a stored velocity in the form that another program reads."""
 
-import argparse
 from pathlib import Path
+from typing import Any
 
 import xarray as xr
 
@@ -11,25 +11,24 @@ from gdiv.maps import TARGETS
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")
-OPTIONS = ("year", "grid", "crs", "resolution", "dem", "keep_flagged", "overwrite")
 
 
-def export_product(arguments: argparse.Namespace) -> None:
-    """Write a velocity for netCDF, IGM, OGGM or QGIS."""
-    store = find_store(Path(arguments.product))
+def export_product(product: Path, target: str, output: str, **options: Any) -> None:
+    """Write a velocity for netCDF, IGM, OGGM or QGIS; `options` are those of ``.gdiv.export``."""
+    store = find_store(product)
     velocity = open_store(store)
-    default = store.parent / TARGETS[arguments.target]
-    if arguments.year is not None:
-        default = default.with_stem(f"{default.stem}-{arguments.year}")
-    path = Path(arguments.output or default)
-    options = {name: getattr(arguments, name) for name in OPTIONS}
+    default = store.parent / TARGETS[target]
+    if options["year"] is not None:
+        default = default.with_stem(f"{default.stem}-{options['year']}")
+    path = Path(output or default)
     try:
-        velocity.gdiv.export(arguments.target, path, **options)
+        velocity.gdiv.export(target, path, **options)
     except ForeignFileError:
         raise
     except OSError as error:
         raise not_written(path.parent, error) from None
-    print(f"wrote {path} from {store}", *_advise(arguments, path), sep="\n")
+    advice = _advise(target, path, options["keep_flagged"], bool(options["grid"]))
+    print(f"wrote {path} from {store}", *advice, sep="\n")
 
 
 def find_store(product: Path) -> Path:
@@ -56,16 +55,16 @@ def open_store(store: Path) -> xr.Dataset:
     return velocity
 
 
-def _advise(arguments: argparse.Namespace, path: Path) -> list[str]:
+def _advise(target: str, path: Path, keep_flagged: bool, has_grid: bool) -> list[str]:
     """State what the export contains, and how its program reads it."""
-    if arguments.target == "netcdf":
+    if target == "netcdf":
         return ["CF-1.8, in m/yr; use the vectors with flags == 0"]
-    if arguments.target == "qgis":
+    if target == "qgis":
         return ["next: drag v.tif and the .gpkg files into QGIS; their styles load with them"]
-    gaps = "gaps and the ground" if arguments.keep_flagged else "gaps, ground and vectors in doubt"
+    gaps = "gaps and the ground" if keep_flagged else "gaps, ground and vectors in doubt"
     lines = [f"{gaps} are NaN"]
-    if arguments.target == "oggm":
-        if not arguments.grid:
+    if target == "oggm":
+        if not has_grid:
             return [*lines, "for the grid of a glacier directory, add: --grid gridded_data.nc"]
         append = "to_netcdf(gdir.get_filepath('gridded_data'), mode='a')"
         return [*lines, f"next: xarray.load_dataset({str(path)!r}).{append}"]

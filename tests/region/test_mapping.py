@@ -43,7 +43,10 @@ def test_other_options_or_outlines_do_not_silently_reuse_the_old_catalog(
     ):
         assert main(["region", *changed]) == 1
         assert "made with other options" in capsys.readouterr().err
-    assert main(["region", str(outlines), *options, "2020", "2021"]) == 0
+    (tmp_path / "region" / "plan.csv").write_text("with my notes")
+    for _ in range(2):
+        assert main(["region", str(outlines), *options, "2020", "2021"]) == 0
+    assert [path.read_text() for path in tmp_path.glob("region/replaced/*/*")] == ["with my notes"]
 
 
 def test_a_region_without_runnable_glaciers_gives_one_sentence(outlines, tmp_path, capsys):
@@ -90,7 +93,7 @@ def test_a_region_rejects_a_second_catalog(outlines, tmp_path, capsys):
 def test_a_name_is_not_a_formula_and_a_key_is_not_a_path(outlines, tmp_path, capsys):
     gpd.read_file(outlines).assign(name="=1+1").to_file(outlines)
     folder = tmp_path / "region"
-    options = ["-o", str(folder), "--profile", "smoke"]
+    options = ["-o", str(folder), "--source", "twin"]
     main(["region", str(outlines), "--years", "2020", "2021", *options])
     assert ",'=1+1," in (folder / "plan.csv").read_text()
     catalog = folder / "glaciers.yaml"

@@ -4,7 +4,7 @@ import threading
 
 import numba
 
-from gdiv.command import step_reports
+from gdiv.jobs import step_reports
 
 
 def test_compilation_is_reported_once(capsys):

@@ -21,7 +21,7 @@ def scenes(tmp_path_factory):
 def solved(monkeypatch):
     """The cubes that the command would solve."""
     cubes = []
-    monkeypatch.setattr("gdiv.command.stacks._solve", lambda cube, *_: cubes.append(cube))
+    monkeypatch.setattr("gdiv.jobs.measuring._solve", lambda cube, *_: cubes.append(cube))
     return cubes
 
 

@@ -1,4 +1,4 @@
-"""The folder of a stack or a region survives two commands, a kill, a full disk and damage."""
+"""The folder of a stack survives two commands, a kill, a full disk and damage."""
 
 import os
 import shutil
@@ -188,51 +188,6 @@ def test_a_folder_with_the_name_of_a_glacier_is_checked(folder, monkeypatch):
     monkeypatch.chdir(folder.parent)
     folder.rename("aletsch")
     assert main(["check", "aletsch", "--profile", "paper"]) == 0
-
-
-@pytest.mark.run
-def test_an_interrupted_region_is_reported_and_resumed(scenes, tmp_path, monkeypatch, capsys):
-    own = shutil.copytree(scenes, tmp_path / "scenes")
-    entry = {
-        "label": "Test", "country": "", "rgi": "none", "bbox": [9.001, 45.9555, 9.0135, 45.9630],
-        "epsg": 32632, "outline": str(own / "outline.geojson"), "speed": [0, 80],
-        "season": {"start": "07-01", "end": "09-30"}, "pairing": {"rule": "annual"},
-        "years": {"train": [2020, 2022], "validation": [2020, 2022]},
-    }  # fmt: skip
-    catalog, region = tmp_path / "own.yaml", tmp_path / "region"
-    catalog.write_text(yaml.safe_dump({"glaciers": {"test": entry}}))
-    command = ["region", str(catalog), "--source", str(own / "items.json")]
-    command += ["--run", "-o", str(region)]
-    glacier = region / "test"
-
-    def run_here(keys, task, workers, rows, count):
-        for key in keys:
-            rows |= task(key)
-        return []
-
-    def interrupt(*arguments, **options):
-        (glacier / "products" / "velocity.1-2.part.zarr").mkdir()
-        (glacier / "data" / "scenes.1-2.part.csv").touch()
-        raise KeyboardInterrupt
-
-    monkeypatch.delenv(OWN_CATALOG, raising=False)
-    monkeypatch.setattr(running, "_run_pool", run_here)
-    assert main(["items", str(own)]) == 0
-    with holding(region):
-        assert main(command) == 1 and not (region / "plan.csv").exists()
-    with monkeypatch.context() as patch:
-        patch.setattr("gdiv.maps.product_files.create_zarr", interrupt)
-        assert main(command) == 130
-    for unfinished in (region, glacier):
-        capsys.readouterr()
-        assert main(["check", str(unfinished)]) == 1 and "unfinished" in capsys.readouterr().err
-    monkeypatch.setattr("gdiv.region.glacier._solve", None)  # it is stored
-    assert main(command) == 0 == main(["check", str(region)])
-    assert not list_parts(region) and not (glacier / "replaced").exists()
-    truncate(glacier / "products" / "vx.tif")
-    assert main(["check", str(region)]) == 1 and "vx.tif" in capsys.readouterr().err
-    assert main(command) == 0 == main(["check", str(region)])
-    assert [path.name for path in glacier.glob("replaced/*/products/*")] == ["vx.tif"]
 
 
 @pytest.mark.run

@@ -10,7 +10,6 @@ from two_layers import MIDDLE
 
 import gdiv
 from gdiv.command import main
-from gdiv.command.parser import make_parser
 from gdiv.maps.years import list_years
 
 OVERCAST = "2020-03-20"
@@ -93,9 +92,3 @@ def test_a_region_selects_by_name_and_plans_every_scene(patagonia, monkeypatch, 
     assert plan.scenes.to_dict() == {"glaciar-ñirre": 11, "zongo": 0}
     assert main(["region", "region/glaciers.yaml", *options, "Nirre"]) == 0
     assert pd.read_csv("region/plan.csv").label.tolist() == ["Glaciar Ñirre"]
-
-
-@pytest.mark.parametrize("command", ["run", "check a", "clean a"])
-def test_the_workspace_of_a_study_is_its_output(command):
-    for option in ("-o", "--output", "--workspace"):
-        assert make_parser().parse_args([*command.split(), option, "w"]).workspace == "w"

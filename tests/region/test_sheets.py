@@ -9,7 +9,7 @@ from known_flow import make_flow, with_years
 
 from gdiv.maps.export import write_zarr
 from gdiv.region.atlas import write_atlas
-from gdiv.region.plan import list_sheets
+from gdiv.region.folders import list_sheets
 from gdiv.jobs.replaced import Replaced
 
 

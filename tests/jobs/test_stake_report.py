@@ -10,7 +10,8 @@ from stack_folder import write_folder
 
 import gdiv
 from gdiv.checks.stake_comparison import compare_with_surveys
-from gdiv.command import main, stake_report
+from gdiv.command import main
+from gdiv.jobs import stake_report
 from gdiv.stack.assumptions import NO_GROUND
 
 SURVEYS = """name,start,end,x,y,dx,dy,crs
@@ -38,7 +39,7 @@ def test_stakes_and_notes_are_reported_and_stored(scenes, tmp_path, monkeypatch,
     solve, solved = gdiv.velocity_from_stack, []
 
     def solve_with_note(cube, **options):
-        assert "max_speed" not in options
+        assert options["max_speed"] is None
         for _ in range(2):
             warnings.warn("a note\nof the solver", stacklevel=1)
         solved.append(solve(cube, **options))

@@ -8,7 +8,7 @@ from gdiv.base.errors import StudyError
 from gdiv.catalog import Glacier
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_other_ice, read_outline
-from gdiv.region.plan import describe_glaciers
+from gdiv.region.entries import Selection, describe_glaciers
 
 #: About 5.6, 1.4 and 0.2 km² in the Alps, and 30 km² in Patagonia and near the poles.
 PLACES = {
@@ -31,7 +31,7 @@ def outlines(tmp_path):
 
 
 def test_every_large_enough_glacier_gets_a_valid_entry(outlines, tmp_path):
-    entries = describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines")
+    entries = describe_glaciers(outlines, tmp_path / "outlines", Selection([2020, 2021]))
     assert "rgi60-11-00003" not in entries, "below one square kilometre"
     codes = [(key, entry["epsg"]) for key, entry in entries.items()]
     assert codes == [
@@ -55,7 +55,7 @@ def test_a_given_season_and_files_without_identifiers(outlines, tmp_path):
     plain = gpd.read_file(outlines)[["geometry"]].iloc[:2]
     plain.to_crs(32632).to_file(tmp_path / "plain.shp")
     entries = describe_glaciers(
-        tmp_path / "plain.shp", [2019, 2020], tmp_path / "o", 0.1, ("08-01", "09-15")
+        tmp_path / "plain.shp", tmp_path / "o", Selection([2019, 2020], ("08-01", "09-15"), 0.1)
     )
     assert set(entries) == {"glacier-1", "glacier-2"}
     assert entries["glacier-1"]["season"] == {"start": "08-01", "end": "09-15"}
@@ -64,12 +64,12 @@ def test_a_given_season_and_files_without_identifiers(outlines, tmp_path):
 def test_invalid_outlines_raise_an_error(outlines, tmp_path):
     outlines.write_bytes(b"nothing")
     with pytest.raises(StudyError, match="could not be read"):
-        describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines")
+        describe_glaciers(outlines, tmp_path / "outlines", Selection([2020, 2021]))
 
 
 def test_reversed_years_raise_an_error_before_writing(outlines, tmp_path):
     with pytest.raises(StudyError, match="rgi60-19-00001.*must increase"):
-        describe_glaciers(outlines, [2021, 2020], tmp_path / "outlines")
+        describe_glaciers(outlines, tmp_path / "outlines", Selection([2021, 2020]))
 
 
 def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
@@ -78,19 +78,19 @@ def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
     )
     path = tmp_path / "r.gpkg"
     gpd.GeoDataFrame({"RGIId": ["a"]}, geometry=[shape], crs=4326).to_file(path)
-    (entry,) = describe_glaciers(path, [2020, 2021], tmp_path / "outlines").values()
+    (entry,) = describe_glaciers(path, tmp_path / "outlines", Selection([2020, 2021])).values()
     west, _, east, _ = entry["bbox"]
     assert (east - west) % 360 < 1 and len(gpd.read_file(entry["outline"])) == 1
 
 
 def test_glaciers_that_are_too_small_are_counted(outlines, tmp_path):
     with pytest.raises(StudyError, match=r"no glacier .*1000 km.*--min-area"):
-        describe_glaciers(outlines, [2020, 2021], tmp_path / "outlines", 1000)
+        describe_glaciers(outlines, tmp_path / "outlines", Selection([2020, 2021], min_area=1000))
 
 
 def test_identifiers_with_one_file_name_keep_their_own_entries(tmp_path):
     boxes = [shapely.box(7 + n / 10, 46, 7.05 + n / 10, 46.05) for n in range(3)]
     inventory = gpd.GeoDataFrame({"RGIId": ["a/1", "A 1", "../" * 99 + "b" * 300]}, geometry=boxes)
     inventory.set_crs(4326).to_file(tmp_path / "inventory.gpkg")
-    entries = describe_glaciers(tmp_path / "inventory.gpkg", [2020, 2021], tmp_path / "outlines")
+    entries = describe_glaciers(tmp_path / "inventory.gpkg", tmp_path / "outlines", Selection([2020, 2021]))
     assert len(entries) == len(list((tmp_path / "outlines").iterdir())) == 3

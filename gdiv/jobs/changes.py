@@ -1,7 +1,6 @@
 """The command ``gdiv series``: each year of a stored velocity at some places, with its trend."""
 
-import argparse
-import re
+from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
@@ -10,8 +9,8 @@ import pandas as pd
 from gdiv.base.errors import StudyError, listed
 from gdiv.base.escaping import encode_csv
 from gdiv.base.safe_writing import Content, has_mark, write_results
-from gdiv.command.export import find_store, open_store
 from gdiv.figures.series_plot import MAX_PANELS, plot_series
+from gdiv.jobs.exporting import find_store, open_store
 from gdiv.maps.periods import state_part_of_year
 from gdiv.maps.rounding import choose_unit, format_value
 
@@ -23,22 +22,29 @@ DPI = 300
 DIGITS = 4
 
 
-def write_series(arguments: argparse.Namespace) -> None:
+def write_series(
+    product: Path,
+    at: Sequence[str],
+    thickness: str,
+    thickness_error: str,
+    depth_factor: float | None,
+    output: str,
+) -> None:
     """Write the table and the figure of a series, and print what has changed."""
-    store = find_store(Path(arguments.product))
+    store = find_store(product)
     velocity = open_store(store)
     if verdict := velocity.attrs.get("verdict"):
         raise StudyError(f"{store} has no result: {verdict}")
     series = velocity.gdiv.series(
-        _join_numbers(arguments.at) or None,
-        thickness=_as_metres(arguments.thickness),
-        thickness_error=_as_metres(arguments.thickness_error) or 0.0,
-        depth_factor=arguments.depth_factor,
+        list(at) or None,
+        thickness=_as_metres(thickness) if thickness else None,
+        thickness_error=_as_metres(thickness_error) or 0.0,
+        depth_factor=depth_factor,
     )
 
     names = series.name.unique()
     figure = plot_series(series[series.name.isin(names[:MAX_PANELS])])
-    path = Path(arguments.output or store.parent / "series.csv")
+    path = Path(output or store.parent / "series.csv")
     folder, stem = (
         (path, "series") if path.is_dir() or not path.suffix else (path.parent, path.stem)
     )
@@ -60,23 +66,11 @@ def write_series(arguments: argparse.Namespace) -> None:
     print(f"wrote {listed(paths)}")
 
 
-def _join_numbers(words: list[str]) -> list[str]:
-    """Join a longitude and a latitude that were typed with a space between them."""
-    places: list[str] = []
-    for word in words:
-        if places and _is_number(places[-1].removesuffix(",")) and _is_number(word):
-            places[-1] += f" {word}"
-        else:
-            places.append(word)
-    return places
-
-
-def _is_number(word: str) -> bool:
-    return re.fullmatch(r"[-+]?\d+(\.\d*)?", word) is not None
-
-
-def _as_metres(word: str | None) -> float | str | None:
-    return float(word) if word and _is_number(word) else word
+def _as_metres(word: str) -> float | str:
+    try:
+        return float(word)
+    except ValueError:  # it names a raster
+        return word
 
 
 def _format_place(rows: pd.DataFrame) -> str:

@@ -48,14 +48,8 @@ def test_a_glacier_without_scenes_is_listed_with_a_reason(twin_folder):
     plan = plan_region(["mer-de-glace", "aletsch"], "full", source)
     reasons = plan.set_index("glacier").reason
     assert reasons["mer-de-glace"] == "" and "none within" in reasons["aletsch"]
-    assert "1 of which cannot run" in summarise_plan(plan)
+    assert "1 of which cannot run" in summarise_plan(plan, 1, 1)
     assert plan.pairs.max() >= 1 and plan.gigabytes_read.max() >= 0
-
-
-def test_a_glacier_that_the_profile_cannot_pair_is_listed_with_a_reason(twin_folder):
-    source = str(twin_folder / "items.json")
-    planned = plan_region(["mer-de-glace", "perito-moreno"], "paper", source)
-    assert planned.reason[0] == "" and "within one season" in planned.reason[1]
 
 
 def test_an_unreachable_archive_is_queried_once(monkeypatch):
@@ -66,12 +60,12 @@ def test_an_unreachable_archive_is_queried_once(monkeypatch):
         raise UnreachableError("the archive cannot be reached")
 
     monkeypatch.setattr(groups, "find_items", search)
-    planned = plan_region(["mer-de-glace", "aletsch", "tasman"], "smoke", "")
+    planned = plan_region(["mer-de-glace", "synthetic", "aletsch", "tasman"], "smoke", "")
     assert asked == ["Mer de Glace"]
-    assert (planned.reason == "the archive cannot be reached").all()
+    assert (planned.reason == "the archive cannot be reached").tolist() == [True, False, True, True]
 
 
 def test_an_empty_plan_has_no_rate(twin_folder):
     source = str(twin_folder / "items.json")
     plan = plan_region(["aletsch"], "full", source)
-    assert "unknown per 1000 km²" in summarise_plan(plan)
+    assert "unknown per 1000 km²" in summarise_plan(plan, 1, 1)

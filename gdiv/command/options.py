@@ -1,0 +1,162 @@
+"""The options that several commands share, and the spellings that Click does not read itself."""
+
+import os
+import re
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+import click
+
+from gdiv.base.home import expand_home
+from gdiv.base.installation import OWN_CATALOG
+
+NUMBER = r"[-+]?\d+(\.\d*)?"
+#: One year or several, as in 2019-2023.
+YEARS = r"\d{4}([-–:, ]+\d{4})*,?"
+
+
+class Command(click.Command):
+    """A command that also reads negative positions, lists of years or places, and a tilde."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Give Click one value for each option, and none that looks like an option."""
+        words: list[str] = []
+        for word in args:
+            option, last = ["", "", *words][-2:]
+            is_negative = re.match(r"-\d", word)
+            is_place = option == "--at" and (is_negative or not word.startswith("-"))
+            is_latitude = is_place and re.fullmatch(f"{NUMBER},? {NUMBER}", f"{last} {word}")
+            if is_latitude or (option == "--years" and re.fullmatch(YEARS, word)):
+                words[-1] += f" {word}"
+            elif is_place:
+                words += ["--at", word]
+            else:
+                words.append(f" {word}" if is_negative and last != "--at" else word)
+        rest = super().parse_args(ctx, words)
+        ctx.params = expand_home(ctx.params)  # a shell leaves it in --output=~/velocity
+        return rest
+
+
+def _read_years(_: click.Context, __: click.Parameter, given: str | None) -> list[int] | None:
+    if given is not None and not re.fullmatch(YEARS, given):
+        raise click.BadParameter("give the first and the last season, such as 2019 2023.")
+    return [int(year) for year in re.findall(r"\d+", given)] if given else None
+
+
+def _use_catalog(_: click.Context, __: click.Parameter, file: str | None) -> None:
+    if file:
+        os.environ[OWN_CATALOG] = expand_home(file)  # the notebooks' kernels inherit it
+
+
+def text(option: str, metavar: str, meaning: str, default: str = "") -> Any:
+    """Declare an option with a text."""
+    shown = {"metavar": metavar, "help": meaning, "show_default": bool(default)}
+    return click.option(*option.split(), default=default, **shown)  # type: ignore[arg-type]
+
+
+def number(option: str, metavar: str, meaning: str, default: float | None = None) -> Any:
+    """Declare an option with a number, which is whole if its default is."""
+    kind = int if isinstance(default, int) else float
+    return click.option(
+        option, type=kind, default=default, show_default=True, metavar=metavar, help=meaning
+    )
+
+
+def flag(option: str, meaning: str) -> Any:
+    """Declare an option without a value."""
+    return click.option(option, is_flag=True, help=meaning)
+
+
+def years(meaning: str) -> Any:
+    """Declare the option of the first and the last season."""
+    return click.option("--years", callback=_read_years, metavar="FIRST LAST", help=meaning)
+
+
+def together(*options: Any) -> Callable[[Any], Any]:
+    """Join some options in one decorator."""
+
+    def add(command: Any) -> Any:
+        for option in reversed(options):
+            command = option(command)
+        return command
+
+    return add
+
+
+#: A name needs no quotes.
+glacier_name = partial(
+    click.argument,
+    "glacier",
+    nargs=-1,
+    callback=lambda _, __, words: " ".join(map(str.strip, words)),
+)
+output = partial(text, "-o --output")
+CATALOG = click.option(
+    "--catalog",
+    metavar="FILE",
+    callback=_use_catalog,
+    expose_value=False,
+    help=f"your own catalog, merged with the built-in one; or set {OWN_CATALOG}",
+)
+SEASON = click.option(
+    "--season",
+    nargs=2,
+    metavar="MM-DD MM-DD",
+    help="first and last day of the snow-free season; by default chosen from the place",
+)
+SOURCE = text(
+    "--source",
+    "NAME|FILE|URL",
+    "source of the scenes: a name from `gdiv sources`, an ItemCollection or a STAC API; prefix it "
+    "with NAME@ if its assets are named as in the source NAME",
+)
+profile = partial(text, "--profile", "NAME", "extent of the study: smoke, demo, full or paper")
+CLUSTER = text(
+    "--cluster",
+    "ADDRESS|local:N",
+    "Dask scheduler, or N worker processes on this machine; default: DASK_SCHEDULER_ADDRESS, else "
+    "threads",
+)
+STORE = text("--store", "URL", "location of the datasets for all workers, such as s3://bucket/run")
+OVERWRITE = flag("--overwrite", "discard gdiv's earlier results; else they are kept in replaced/")
+#: The options that identify a study.
+STUDY = together(
+    profile("demo"),
+    SOURCE,
+    text("-o --output --workspace", "DIR", "folder of the run; default: runs/GLACIER-PROFILE"),
+    CATALOG,
+)
+#: Those that describe the scenes of a folder for a study.
+SCENES = together(
+    text(
+        "--bands",
+        "N|NAME",
+        "one band to match: number or name in multi-band files, or part of the file names of "
+        "single-band files; default: near infrared",
+    ),
+    flag("--aligned", "the scenes are co-registered: keep pairs that lack stable ground"),
+)
+#: Those of every velocity.
+VELOCITY = together(
+    number("--max-speed", "M/YR", "limit of the search; by default it widens itself"),
+    text("--stable", "FILE", "polygons of stable ground"),
+    text("--unstable", "FILE", "polygons of other moving terrain, which is not stable"),
+    number(
+        "--margin",
+        "M",
+        "least distance of stable ground from the outline; default: 100, or ten pixels where that "
+        "leaves little ground",
+    ),
+    OVERWRITE,
+)
+#: Those of a stack.
+STACK = together(
+    text("--stakes", "FILE", "stakes or GPS to compare each year with"),
+    text("--dem", "FILE", "elevation model, to flag vectors that point uphill"),
+    text("--compare", "FILE", "map of speed to draw beside the profile"),
+    text("--compare-period", "TEXT", "its years, such as '2017 to 2018'"),
+    flag("--no-fill", "leave out the vectors that come from the prior"),
+    CLUSTER,
+    VELOCITY,
+)

@@ -1,0 +1,252 @@
+"""From a pair, a folder of scenes or the name of a glacier to a folder with its velocity."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import geopandas as gpd
+import numpy as np
+import pandas as pd
+import xarray as xr
+
+import gdiv
+from gdiv.base.cluster import connect, use_cluster
+from gdiv.base.errors import InputError, counted
+from gdiv.base.escaping import key_of
+from gdiv.catalog import services_of
+from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
+from gdiv.checks.stake_comparison import compare_with_surveys
+from gdiv.jobs import stake_report
+from gdiv.jobs.by_name import describe_cube, load_planned, mask_planned, provenance_of
+from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.jobs.output_folder import holding
+from gdiv.jobs.outputs import Context, list_written, save_velocity
+from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.solving import (
+    load_if_small,
+    remove_checkpoints,
+    solve_into,
+    with_images,
+    write_stack,
+)
+from gdiv.jobs.step_reports import collecting_notes, show_progress
+from gdiv.maps.field import Field
+from gdiv.maps.summaries import format_summary, summarise_pair
+from gdiv.scenes.companions import find_companion
+from gdiv.scenes.folder import OTHER_BAND, UNUSED_MASK, Folder
+from gdiv.scenes.folder_items import USES, format_fates
+from gdiv.scenes.folder_stack import OTHER_YEAR, open_folder
+from gdiv.scenes.grid import grid_crs, with_crs
+from gdiv.scenes.listing import LEFT_OUT
+from gdiv.stack.preparation import MIN_SIDE
+from gdiv.stack.summary import format_stack
+
+#: File with the verdict on each scene of an archive, and its columns.
+SCENES = "scenes_used.csv"
+COLUMNS = ["id", "date", "season_year", "orbit", "baseline", "clear", "verdict", "reason"]
+#: Files beside the scenes that an option of the same name replaces.
+OPTIONAL_FILES = (
+    "outline.geojson",
+    "stable.geojson",
+    "unstable.geojson",
+    "stakes.geojson",
+    "dem.tif",
+)
+#: Use of those files beside the scenes that a study uses otherwise.
+STACK_USES = {
+    "outline": "read as the outline",
+    "dem": "used to flag velocities that point uphill",
+    "items": "read for the orbits of the scenes",
+    **dict.fromkeys(("rock", "NOTE", "catalog"), "not used by this command"),
+}
+
+
+@dataclass(frozen=True)
+class Options:
+    """The options that the commands share; a pair has only the first six."""
+
+    output: str
+    overwrite: bool
+    max_speed: float | None
+    stable: str
+    unstable: str
+    margin: float | None
+    stakes: str = ""
+    dem: str = ""
+    compare: str = ""
+    compare_period: str = ""
+    no_fill: bool = False
+    cluster: str = ""
+
+    def __post_init__(self) -> None:
+        if self.max_speed is not None and not 0 < self.max_speed < np.inf:
+            raise InputError(f"--max-speed must be above 0 m/yr, got {self.max_speed:g}")
+
+    def read_other_map(self, cube: xr.Dataset) -> OtherMap | None:
+        """Read the map to compare with, on the grid of a cube."""
+        if not self.compare:
+            return None
+        grid = with_crs(cube[["glacier"]], cube.attrs["crs"]).odc.geobox
+        return read_other_map(self.compare, Path(self.compare).name, self.compare_period, grid)
+
+
+def measure_pair(
+    reference: str,
+    secondary: str,
+    outline: str,
+    dates: tuple[str, str] | None,
+    bands: str,
+    **shared: Any,
+) -> None:
+    """Compute the velocity between two images, with a map and a summary."""
+    options = Options(**shared)
+    folder = Path(options.output)
+    with collecting_notes() as notes:
+        try:
+            images = gdiv.open_pair(
+                reference,
+                secondary,
+                outline=outline or None,
+                stable=options.stable or None,
+                unstable=options.unstable or None,
+                dates=dates,
+                band=bands or None,
+                margin=options.margin,
+            )
+        except MemoryError:
+            raise InputError(
+                "the images do not fit into memory; read less of them with an outline: "
+                "--outline FILE"
+            ) from None
+        size = _state_size(images)
+        if min(images.reference.shape) < MIN_SIDE:
+            raise InputError(f"the images overlap by {size}; each side needs at least {MIN_SIDE}")
+        with holding(folder), show_progress() as report:
+            print(f"solving {size}", flush=True)
+            velocity = gdiv.velocity_from_pair(images, max_speed=options.max_speed)
+            summary = summarise_pair(images, velocity) | {"notes": notes}
+            report("writing files and maps")
+            context = Context(image=images.reference.values)
+            names = save_velocity(velocity, summary, context, Replaced(folder, options.overwrite))
+    print(format_summary(summary), list_written(folder, names), sep="\n")
+
+
+def measure_folder(
+    folder: Path, outline: str, bands: str, years: Sequence[int] | None, **shared: Any
+) -> None:
+    """Compute the velocity from all scenes of a folder."""
+    options = Options(**shared)
+    with collecting_notes() as notes:
+        listed = Folder(folder)
+        cube = open_folder(
+            listed,
+            outline=outline or None,
+            stable=options.stable or None,
+            unstable=options.unstable or None,
+            bands=bands,
+            elevation=options.dem or None,
+            margin=options.margin,
+            years=years,
+        )
+        uses = _state_uses(listed.root, {"outline": outline, **shared})
+        if text := format_fates(listed.root, listed.fates, uses):
+            print(text)
+        left_out = [
+            (name, fate.removeprefix(LEFT_OUT))
+            for name, fate in listed.fates.items()
+            if fate.startswith(LEFT_OUT) and fate not in (OTHER_BAND, OTHER_YEAR, UNUSED_MASK)
+        ]
+        stakes = stake_report.find_stakes(options.stakes, listed.root, cube)
+        name, other = folder.resolve().name, options.read_other_map(cube)
+        context = Context(name=name, left_out=left_out, notes=notes, other_map=other)
+        with holding(Path(options.output)):
+            _solve(cube, options, context, stakes, {})
+
+
+def _state_uses(folder: Path, options: dict[str, Any]) -> dict[str, str]:
+    """State the use of each file beside the scenes; an option takes the place of its file."""
+    uses = USES | STACK_USES
+    for name in OPTIONAL_FILES:
+        option = Path(name).stem
+        given, own = options[option], find_companion(folder, name)
+        if given and own and Path(given).resolve() != own.resolve():
+            uses[option] = f"left out, because --{option} names another file"
+    return uses
+
+
+def measure_glacier(
+    glacier: str,
+    years: Sequence[int] | None,
+    season: Sequence[str] | None,
+    source: str,
+    max_scenes: int,
+    quick: bool,
+    plan: bool,
+    **shared: Any,
+) -> None:
+    """Find a glacier and its scenes, and state the cost; unless that is only a `plan`, solve it."""
+    options = Options(**shared)
+    with collecting_notes() as notes:
+        planned = plan_glacier(glacier, years, season, source, max_scenes, quick)
+        if plan:
+            return
+
+        # Every file of the user is read before the download.
+        masks = mask_planned(planned, options.stable, options.unstable, options.dem, options.margin)
+        located = masks.assign_attrs(crs=grid_crs(planned.scenes.grid).to_wkt())
+        stakes = stake_report.find_stakes(options.stakes, None, located)
+        other = options.read_other_map(located)
+
+        output = options.output or key_of(planned.glacier.name) + "-preview" * quick
+        with holding(Path(output)):
+            planned.require_disk(Path(output))
+            cube = load_planned(planned, masks=masks)
+            other = other or _fetch_itslive(planned)
+            context = replace(describe_cube(cube), notes=notes, other_map=other)
+            tables = {SCENES: planned.scenes.table[COLUMNS]}
+            _solve(cube, replace(options, output=output), context, stakes, tables)
+
+
+def _fetch_itslive(plan: GlacierPlan) -> OtherMap | None:
+    glacier = plan.glacier
+    identifiers = [glacier.identifier, *glacier.neighbours.get("rgi_id", [])]
+    return fetch_mosaic(services_of("", plan.scenes.source).itslive, identifiers, plan.scenes.grid)
+
+
+def _state_size(images: xr.Dataset) -> str:
+    return f"{images.sizes['x']} x {images.sizes['y']} pixels"
+
+
+def _solve(
+    cube: xr.Dataset,
+    options: Options,
+    context: Context,
+    stakes: tuple[Path, gpd.GeoDataFrame] | None,
+    tables: dict[str, pd.DataFrame],
+) -> None:
+    """Solve a cube, write its files to the locked folder, and print its summary."""
+    folder = Path(options.output)
+    with use_cluster(options.cluster), show_progress() as report:
+        print(f"solving {counted(cube.sizes['scene'], 'scene')} of {_state_size(cube)}", flush=True)
+        connect()
+        cube = load_if_small(cube)
+        settings = {"fill": not options.no_fill, "max_speed": options.max_speed}
+        solved = solve_into(folder, cube, provenance_of(cube), **settings)
+        summary = solved.summary
+        texts = [format_stack(summary)]
+        if context.other_map:
+            summary["comparison"] = context.other_map.state_difference(Field(solved.shown))
+            texts.append(summary["comparison"])
+        if stakes:
+            path, surveys = stakes
+            table = compare_with_surveys(solved.velocity, surveys)
+            tables = tables | {stake_report.TABLE: table}
+            context = replace(context, stakes=table)
+            summary["stakes"] = stake_report.summarise_stakes(table, path)
+            texts.append(stake_report.format_stakes(summary["stakes"]))
+        report("writing files and maps")
+        replaced = Replaced(folder, options.overwrite)
+        names = write_stack(solved, with_images(context, cube, solved), replaced, further=tables)
+    remove_checkpoints(folder)
+    print(*texts, list_written(folder, names), sep="\n")

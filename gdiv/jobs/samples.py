@@ -1,0 +1,50 @@
+"""Prepare a folder of scenes: write a sample, or describe the user's files as STAC items."""
+
+import shlex
+from pathlib import Path
+
+from gdiv.base.errors import InputError
+from gdiv.checks.real_sample import NOTE, STAKES, write_real_sample
+from gdiv.scenes.folder import Folder
+from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
+
+
+def itemise_folder(folder: Path, bands: str, aligned: bool) -> None:
+    """Print a table of the scenes in a folder, and write their items."""
+    listed = Folder(folder)
+    scenes = describe_scenes(listed, bands)
+    print(format_files(scenes), format_fates(listed.root, listed.fates), sep="\n")
+    file = write_items(listed.root, scenes, aligned)
+    print(
+        f"wrote {file}\n"
+        f"next: gdiv run GLACIER --source {file}  for a glacier of the catalog, or\n"
+        f"      gdiv run --scenes {listed.root} --outline FILE  for any other glacier"
+    )
+
+
+def provide_sample(folder: Path, stack: bool, real: str | None) -> None:
+    """Write a pair, a `stack` or a `real` glacier, and print the command for its velocity."""
+    if real is None:
+        _render_sample(folder, stack)
+        return
+    if stack:
+        raise InputError("--real writes a stack of its own; omit --stack")
+    folder = write_real_sample(real.lower(), folder)
+    scenes, name = len(list(folder.glob("*.tif"))), _quote(folder)
+    surveys = " and GPS surveys" if (folder / STAKES).exists() else ""
+    print(f"{name} has {scenes} real scenes with an outline{surveys}; credit and terms: {NOTE}")
+    print(f"next: gdiv stack {name} -o velocity")
+
+
+def _render_sample(folder: Path, is_stack: bool) -> None:
+    from gdiv.twin.sample_pair import write_sample, write_stack_sample  # they load Numba
+
+    print("rendering the synthetic valley glacier (not satellite data)", flush=True)
+    files = list(map(_quote, write_stack_sample(folder) if is_stack else write_sample(folder)))
+    *images, outline, _ = files
+    command = " ".join(["stack" if is_stack else "pair", *images])
+    print(f"wrote {', '.join(files)}\nnext: gdiv {command} --outline {outline} -o velocity")
+
+
+def _quote(path: Path) -> str:
+    return shlex.quote(path.as_posix())

@@ -1,0 +1,183 @@
+"""Write the catalog of a region: an entry for each chosen glacier of a file of outlines."""
+
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, NamedTuple
+
+import geopandas as gpd
+import pandas as pd
+import pyproj
+import shapely
+import yaml
+from pydantic import ValidationError
+
+from gdiv.base.errors import InputError, StudyError, listed
+from gdiv.base.escaping import key_of
+from gdiv.base.files import hash_file, read_text
+from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.safe_writing import remove_parts, replacing, write_shapes
+from gdiv.catalog import Glacier, Season
+from gdiv.jobs.glacier_plan import parse_season
+from gdiv.jobs.replaced import Replaced
+from gdiv.maps.areas import SQUARE_METRES_PER_KM2
+from gdiv.region.folders import ATLAS
+from gdiv.scenes.by_place import find_climate
+from gdiv.scenes.grid import box_polygon, choose_projection
+from gdiv.scenes.masks import SURROUNDINGS
+from gdiv.scenes.outlines import RGI_COLUMNS, middle_of_years, read_inventory
+from gdiv.scenes.spelling import match_names, suggest_names
+
+#: Default minimum area of a glacier, km².
+MIN_AREA = 1.0
+#: Columns with the name of a glacier, in lower case.
+NAME_COLUMNS = ("name", "glac_name", "display_name", "glacier", "glacier_name")
+#: Expected range of speed, m/yr, which sets the colours of maps.
+SPEED = [0, 200]
+#: Equal-area projection used to measure outlines.
+EQUAL_AREA = 6933
+
+
+class Selection(NamedTuple):
+    """The glaciers and the seasons of a region."""
+
+    years: Sequence[int] = ()  # the first and the last season
+    season: Sequence[str] | None = None  # its first and last day; by default that of the place
+    min_area: float = MIN_AREA
+    only: str = ""  # glaciers of any area, as for `select_glaciers`
+
+    def describe(self) -> str:
+        """State the selection for the first line of its catalog."""
+        parts = [f"{self.years[0]} to {self.years[-1]}", f"at least {self.min_area:g} km²"]
+        if self.season:
+            parts.append(" to ".join(self.season))
+        if self.only:
+            parts.append(f"only {' '.join(self.only.split())}")
+        return ", ".join(parts)
+
+
+def write_catalog(outlines: Path, catalog: Path, selection: Selection) -> None:
+    """Write a catalog of the glaciers in a file of outlines; keep one of the same selection."""
+    years = selection.years
+    if not years:
+        raise StudyError("give the first and last season: --years 2020 2021")
+    if len(years) != 2 or years[0] >= years[1]:
+        raise StudyError("--years needs two, the earlier season first, such as --years 2020 2021")
+    made_of = f"{outlines.name} ({hash_file(outlines)[:8]}), {selection.describe()}"
+    header = f"# Glaciers of {made_of}. Written by gdiv; edit the entries as you like.\n"
+    if not catalog.exists():
+        entries = describe_glaciers(outlines, catalog.parent / "outlines", selection)
+        described = {FORMAT_KEY: FORMAT, "glaciers": entries}
+        content = yaml.safe_dump(described, sort_keys=False, allow_unicode=True)
+        with replacing(catalog) as partial:
+            partial.write_text(header + content, encoding="utf-8")
+    elif not read_text(catalog).startswith(header):
+        raise StudyError(
+            f"{catalog} was made with other options ({read_text(catalog).splitlines()[0]}); use "
+            f"another folder, or remove the catalog"
+        )
+    print(f"catalog: {catalog}")
+
+
+def describe_glaciers(
+    outlines: Path, folder: Path, selection: Selection
+) -> dict[str, dict[str, Any]]:
+    """Make catalog entries by key for a selection of glaciers, largest first.
+
+    `outlines` is a file such as a region of the Randolph Glacier Inventory; those of each glacier
+    and its neighbours are written to `folder`.
+    """
+    years, days, min_area, only = selection
+    season = parse_season(days) if days else None
+    try:
+        ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
+    except InputError as error:
+        raise StudyError(f"the {error}") from None
+    ice = ice.assign(km2=ice.to_crs(EQUAL_AREA).area / SQUARE_METRES_PER_KM2).reset_index(drop=True)
+    ice["label"] = _read_names(ice)
+    ice["identifier"] = _identifiers(ice)
+    is_chosen = select_glaciers(only, ice[["label", "identifier"]]) if only else ice.km2 >= min_area
+    chosen = ice[is_chosen].sort_values("km2", ascending=False)
+    if chosen.empty:
+        raise StudyError(
+            f"{outlines} has no glacier of at least {min_area:g} km²; lower --min-area"
+        )
+    rule = f"named {only}" if only else f"of at least {min_area:g} km²"
+    print(f"glaciers {rule}: {len(chosen)} of {len(ice)}")
+    folder.mkdir(parents=True, exist_ok=True)
+    remove_parts(folder)
+    replaced = Replaced(folder.parent)
+    entries: dict[str, dict[str, Any]] = {}
+    for row in chosen.itertuples():
+        key = key_of(str(row.identifier))
+        if key in entries or key in (folder.name, ATLAS):  # names may differ by case or signs alone
+            key += f"-{row.Index + 1}"
+        entry = _entry(row, years, season)
+        try:
+            Glacier(**entry)
+        except ValidationError as error:
+            reasons = "; ".join(each["msg"] for each in error.errors())
+            raise StudyError(f"glacier {key} is not a valid catalog entry: {reasons}") from None
+        around = ice[ice.intersects(box_polygon(entry["bbox"]))]
+        file = folder / f"{key}.gpkg"
+        columns = {"RGIId": around.identifier, "geometry": around.geometry}
+        replaced.set_aside([f"{folder.name}/{file.name}"])  # the user may have edited it
+        write_shapes(gpd.GeoDataFrame(columns, crs=4326), file, driver="GPKG")
+        entries[key] = entry | {"outline": str(file.resolve())}
+    return entries
+
+
+def _read_names(ice: gpd.GeoDataFrame) -> "pd.Series[str]":
+    """Name of each glacier from the first column that has one; empty without."""
+    names = pd.Series("", ice.index)
+    for column in ice.columns[ice.columns.str.lower().isin(NAME_COLUMNS)]:
+        texts = ice[column].map(lambda name: "" if pd.isna(name) else " ".join(str(name).split()))
+        names = names.where(names != "", texts)
+    return names
+
+
+def _identifiers(ice: gpd.GeoDataFrame) -> list[str]:
+    """Identifiers of the inventory, else names, else numbers; repeated ones are counted."""
+    values = ice.label.where(ice.label != "", [f"glacier-{n + 1}" for n in range(len(ice))])
+    for name in ice.columns:
+        if name.lower() in RGI_COLUMNS and ice[name].notna().all():
+            values = ice[name].astype(str)
+            break
+    repeated = values.groupby(values).cumcount()
+    return [f"{v}-{n + 1}" if n else v for v, n in zip(values, repeated, strict=True)]
+
+
+def select_glaciers(only: str, names: pd.DataFrame) -> "pd.Series[bool]":
+    """Mark the rows that have one of some names, separated by commas, in any of their columns."""
+    spellings = names.stack()
+    chosen = pd.Series(False, names.index)
+    for name in map(str.strip, only.strip(", ").split(",")):
+        matches = match_names(name, spellings) & (spellings != "")
+        if not matches.any():
+            similar = suggest_names(name, spellings) or spellings[spellings != ""]
+            raise StudyError(
+                f"--only: no glacier is named {name!r}; the file has {listed(similar)}"
+            )
+        chosen |= matches.groupby(level=0).any()
+    return chosen
+
+
+def _entry(row: Any, years: Sequence[int], season: Season | None) -> dict[str, Any]:
+    point = row.geometry.representative_point()
+    epsg = choose_projection(point.x, point.y)
+    to_metres = pyproj.Transformer.from_crs(4326, epsg, always_xy=True)
+    # Use the shape, not its box, which would span the world across 180 degrees.
+    shape = shapely.transform(row.geometry, to_metres.transform, interleaved=False)
+    west, south, east, north = shapely.box(*shape.bounds).buffer(SURROUNDINGS).bounds
+    box = to_metres.transform_bounds(west, south, east, north, direction="INVERSE")
+    days = season or find_climate(point.x, point.y)
+    return {
+        "label": row.label or row.identifier,
+        "country": "",
+        "rgi": str(row.identifier),
+        "bbox": [round(side, 5) for side in box],
+        "epsg": epsg,
+        "season": {"start": days.start, "end": days.end},
+        "pairing": {"rule": "annual"},
+        "years": {"train": list(years), "validation": list(years)},
+        "speed": SPEED,
+    }

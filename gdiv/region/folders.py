@@ -1,0 +1,111 @@
+"""The files of a region, and the check and the removal of any folder of results."""
+
+from contextlib import nullcontext
+from pathlib import Path
+
+from gdiv.base.errors import StudyError, listed
+from gdiv.catalog import load_catalog
+from gdiv.jobs import output_folder
+from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, holding
+from gdiv.study import upkeep
+from gdiv.study.earlier import list_earlier
+from gdiv.study.opening import choose_folder
+
+#: Files of the plan and of the results in the folder of a region.
+PLAN = "plan.csv"
+TABLE = "summary.csv"
+#: File with the summary of a finished glacier, folder of its products, and its outline among them.
+SUMMARY = "summary.json"
+PRODUCTS = "products"
+OUTLINE = "outline.geojson"
+#: Folder of the atlas, and its page. Further grids have the folders ``atlas.2`` and so on.
+ATLAS = "atlas"
+PAGE = "index.html"
+#: File of a glacier with the hashes of its group.
+GROUP = "group.json"
+
+
+def list_sheets(folder: Path) -> list[Path]:
+    """List the folders of the atlas of a region, one per grid."""
+    folders = [folder / ATLAS, *sorted(folder.glob(f"{ATLAS}.*"))]
+    return [each for each in folders if (each / CHECKSUMS).exists()]
+
+
+def _list_studies(folder: Path) -> list[Path]:
+    """List the folder if it is a study, or else the glaciers of its region."""
+    if upkeep.is_study(folder):
+        return [folder]
+    return sorted(filter(upkeep.is_study, folder.iterdir())) if (folder / PLAN).exists() else []
+
+
+def find_folder(glacier: str, profile: str, source: str, output: str) -> Path:
+    """Find a folder by its path, or by the options of its run; a key first means its run."""
+    catalog, given = load_catalog(), Path(glacier)
+    catalog.pick("profiles", profile)
+    has_results = (given / CHECKSUMS).exists() or _list_studies(given)
+    if has_results and glacier not in catalog.glaciers:
+        return given.resolve()
+    run = choose_folder(glacier, profile, source, output)
+    if output or upkeep.is_study(run):
+        return run
+    if given.is_dir():
+        return given.resolve()
+    raise StudyError(
+        f"{glacier} is not a folder, and has no run in {run}; name a folder with results, or "
+        "repeat the options --profile, --source and -o of the run"
+    )
+
+
+def check_folder(folder: Path) -> None:
+    """Check a run, a region, a stack or a pair; the error lists every faulty result."""
+    found, studies = check_outputs(folder), _list_studies(folder)
+    parts = {sheet: check_outputs(sheet) for sheet in list_sheets(folder)}
+    parts |= {study: upkeep.check_study(study) for study in studies}
+    for part, checked in parts.items():
+        found |= {(part / n).relative_to(folder).as_posix(): fault for n, fault in checked.items()}
+    faults = [_state_fault(name, fault) for name, fault in found.items() if fault]
+    lines = "".join(f"\n  {fault}" for fault in faults)
+
+    lacks_summary = (folder / GROUP).exists() and not (folder / SUMMARY).exists()
+    if lacks_summary or output_folder.is_unfinished(folder) or upkeep.is_unfinished(folder):
+        raise StudyError(
+            f"{folder} is unfinished: its command was interrupted, or is still running; repeat the "
+            f"command to finish it{lines}"
+        )
+    if not found:
+        raise StudyError(
+            f"{folder} has no record of its results; run the command that writes it, such as "
+            f"gdiv run or gdiv stack"
+        )
+    if faults:
+        raise StudyError(
+            f"{len(faults)} of {len(found)} results in {folder} are damaged or out of date; repeat "
+            f"the command that made them, which keeps whatever it replaces:{lines}"
+        )
+    print(f"{len(found)} results in {folder} are undamaged")
+    if any(len(each) <= 2 for study in studies for each in list_earlier(study).values()):
+        print("note: an earlier release recorded no hashes of some of them, so they were only read")
+
+
+def _state_fault(name: str, fault: str) -> str:
+    """Name a result once; the fault of a stale one begins with its name, or with an earlier one."""
+    return fault if fault.startswith(f"{name} ") else f"{name}: {fault}"
+
+
+def clean_folder(folder: Path) -> None:
+    """Remove a run, or the glaciers of a region, except for the user's files."""
+    studies = _list_studies(folder)
+    if not studies:
+        raise StudyError(f"{folder} is not a run folder; nothing was changed")
+    with nullcontext() if folder in studies else holding(folder):  # no running region loses any
+        for study in studies:
+            try:
+                kept = upkeep.clean_study(study)
+            except OSError as error:
+                reason = error.strerror or error
+                raise StudyError(f"{study} could not be removed ({reason})") from None
+            if kept:
+                own = f"these files may be yours, and stay: {listed(kept)}"
+                print(f"removed the results in {study}; {own}")
+            else:
+                print(f"removed {study}")
