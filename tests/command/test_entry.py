@@ -11,8 +11,8 @@ from damage import limited_files
 
 import gdiv
 from gdiv.command import commands, main
-from gdiv.scenes import choose
 from gdiv.region import entries
+from gdiv.scenes import choose
 
 
 @pytest.mark.parametrize(

@@ -8,20 +8,17 @@ from contextlib import suppress
 
 import pytest
 import xarray as xr
-import yaml
 from damage import flip_bit, limited_files, truncate
 from distributed import LocalCluster, SchedulerPlugin, default_client
 from stack_folder import write_folder
 
 import gdiv
 from gdiv.base.errors import StudyError
-from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.stack import layout
-from gdiv.region import running
 from gdiv.jobs.output_folder import check_outputs, holding, is_unfinished, write_outputs
 from gdiv.jobs.outputs import save_product
 from gdiv.jobs.replaced import Replaced
+from gdiv.stack import layout
 
 #: The command, which stops when its Zarr store lacks only its name.
 PAUSED = """

@@ -6,8 +6,8 @@ import rasterio
 from damage import DAMAGES, damaged, flip_bit
 
 from gdiv.command import main
-from gdiv.pixels.textures import fractal_texture
 from gdiv.jobs.output_folder import check_outputs
+from gdiv.pixels.textures import fractal_texture
 
 pytestmark = [pytest.mark.push, pytest.mark.usefixtures("blank_pictures")]
 

@@ -19,9 +19,9 @@ import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.maps.flags import is_trusted
+from gdiv.region import groups, member, running
 from gdiv.scenes import fetch
 from gdiv.stack.months import describe_months
-from gdiv.region import groups, member, running
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

@@ -6,9 +6,9 @@ import shapely
 
 from gdiv.base.errors import StudyError
 from gdiv.catalog import Glacier
+from gdiv.region.entries import Selection, describe_glaciers
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_other_ice, read_outline
-from gdiv.region.entries import Selection, describe_glaciers
 
 #: About 5.6, 1.4 and 0.2 km² in the Alps, and 30 km² in Patagonia and near the poles.
 PLACES = {
@@ -92,5 +92,7 @@ def test_identifiers_with_one_file_name_keep_their_own_entries(tmp_path):
     boxes = [shapely.box(7 + n / 10, 46, 7.05 + n / 10, 46.05) for n in range(3)]
     inventory = gpd.GeoDataFrame({"RGIId": ["a/1", "A 1", "../" * 99 + "b" * 300]}, geometry=boxes)
     inventory.set_crs(4326).to_file(tmp_path / "inventory.gpkg")
-    entries = describe_glaciers(tmp_path / "inventory.gpkg", tmp_path / "outlines", Selection([2020, 2021]))
+    entries = describe_glaciers(
+        tmp_path / "inventory.gpkg", tmp_path / "outlines", Selection([2020, 2021])
+    )
     assert len(entries) == len(list((tmp_path / "outlines").iterdir())) == 3

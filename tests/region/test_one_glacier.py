@@ -151,7 +151,7 @@ def test_new_scenes_of_an_archive_count_and_its_silence_changes_nothing(
         item["collection"] = "sentinel-2-l2a"
     with StacServer(Path("scenes").resolve(), items=features[1:]) as server:
         archive = {"label": "own", "kind": "stac", "url": server.url, "licence": "none"}
-        archive |= {"collection": "sentinel-2-l2a", "bands": {"image": "image"}}
+        archive |= {"collection": "sentinel-2-l2a", "image": "image", "offset": 0}
         catalog = yaml.safe_load(Path("own.yaml").read_text()) | {"sources": {"own": archive}}
         Path("own.yaml").write_text(yaml.safe_dump(catalog))
         assert run(source="own") == 0 == run(source="own") and len(steps) == 2

@@ -7,10 +7,10 @@ import shapely
 import xarray as xr
 from known_flow import make_flow, with_years
 
+from gdiv.jobs.replaced import Replaced
 from gdiv.maps.export import write_zarr
 from gdiv.region.atlas import write_atlas
 from gdiv.region.folders import list_sheets
-from gdiv.jobs.replaced import Replaced
 
 
 @pytest.mark.slow

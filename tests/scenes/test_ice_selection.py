@@ -10,8 +10,8 @@ from affine import Affine
 from odc.geo.geobox import GeoBox
 
 import gdiv
+from gdiv.region.entries import Selection, describe_glaciers
 from gdiv.scenes.outlines import read_area, read_outline
-from gdiv.region.plan import describe_glaciers
 
 GRID = GeoBox((200, 200), Affine(10, 0, 339500, 0, -10, 5085500), "EPSG:32632")
 WHEN = datetime(2021, 1, 1)
@@ -91,7 +91,9 @@ def test_pair_study_and_region_read_the_same_ice(glacier, tmp_path):
             *images, geobox=GRID, dates=("2020-08-03", "2021-08-08"), outline=path
         )
         study = read_outline(path, glacier, GRID)
-        (entry,) = describe_glaciers(path, [2020, 2021], tmp_path / "outlines", 0.1).values()
+        (entry,) = describe_glaciers(
+            path, tmp_path / "outlines", Selection([2020, 2021], min_area=0.1)
+        ).values()
     region = gpd.read_file(entry["outline"]).to_crs(32632)
     areas = [100 * int(pair.glacier.sum()), study.area.sum(), region.area.sum()]
     assert areas == pytest.approx([NEW.area - ROCK.area] * 3)
