@@ -58,13 +58,16 @@ def find_folder(glacier: str, profile: str, source: str, output: str) -> Path:
 
 def check_folder(folder: Path) -> None:
     """Check a run, a region, a stack or a pair; the error lists every faulty result."""
-    found, studies = check_outputs(folder), _list_studies(folder)
-    parts = {sheet: check_outputs(sheet) for sheet in list_sheets(folder)}
+    studies = _list_studies(folder)
+    parts = {each: check_outputs(each) for each in (folder, *list_sheets(folder))}
     parts |= {study: upkeep.check_study(study) for study in studies}
-    for part, checked in parts.items():
-        found |= {(part / n).relative_to(folder).as_posix(): fault for n, fault in checked.items()}
-    faults = [_state_fault(name, fault) for name, fault in found.items() if fault]
-    lines = "".join(f"\n  {fault}" for fault in faults)
+    found = [fault for checked in parts.values() for fault in checked.values()]
+    faults = list(filter(None, found))
+    lines = "".join(
+        f"\n  {'' if part == folder else f'{part.name}/'}{line}"
+        for part, checked in parts.items()
+        for line in _state_faults(checked)
+    )
 
     lacks_summary = (folder / GROUP).exists() and not (folder / SUMMARY).exists()
     if lacks_summary or output_folder.is_unfinished(folder) or upkeep.is_unfinished(folder):
@@ -87,9 +90,19 @@ def check_folder(folder: Path) -> None:
         print("note: an earlier release recorded no hashes of some of them, so they were only read")
 
 
-def _state_fault(name: str, fault: str) -> str:
-    """Name a result once; the fault of a stale one begins with its name, or with an earlier one."""
-    return fault if fault.startswith(f"{name} ") else f"{name}: {fault}"
+def _state_faults(checked: dict[str, str]) -> list[str]:
+    """State each fault once, with the later results that it makes out of date."""
+    lines = []
+    stale: dict[str, list[str]] = {}
+    for name, fault in checked.items():
+        if any(fault.startswith(f"{cause} ") for cause in checked):
+            stale.setdefault(fault, []).append(name)
+        elif fault:
+            lines.append(f"{name}: {fault}")
+    for fault, names in stale.items():
+        later = [name for name in names if not fault.startswith(f"{name} ")]
+        lines.append(fault + f"\n    therefore out of date: {listed(later)}" * bool(later))
+    return lines
 
 
 def clean_folder(folder: Path) -> None:

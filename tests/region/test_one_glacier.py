@@ -137,7 +137,7 @@ def test_an_edited_outline_is_reported_and_solved_again(steps, capsys):
 
 
 def test_a_new_neighbour_repeats_the_stack(steps, monkeypatch):
-    write_catalog(test=ENTRY, other=ENTRY)
+    write_catalog(test=ENTRY, upper=ENTRY)
     monkeypatch.setattr(together.Complex, "solve", interrupt)
     assert run() == 130 and steps == ["_solve"] and not (GLACIER / "summary.json").exists()
 
