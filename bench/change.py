@@ -1,22 +1,23 @@
-"""Score the years of the stack on synthetic glaciers that change; `make results` runs this."""
+"""Score the years of the stack on synthetic glaciers that change.
+
+``python bench/change.py`` prints the mean vector errors, in m/yr.
+"""
 
 import warnings
-from functools import cache, partial
+from functools import cache
 from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
 import xarray as xr
-from kept_results import Rows, identify, kept_map
-from method_versions import ROOT
+from tables import mean_with_interval, print_table
+from tongues import draw_changing_tongue
 
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.twin.tongues import Tongue, draw_changing_tongue
 
 __all__ = ["VARIANTS", "main", "score_case", "score_years"]
 
-TARGET = ROOT / "results" / "published" / "bench-change.json"
 #: Seeds with two cases of each kind of change; no setting was chosen on them.
 TEST = range(1000, 1008)
 #: Pixels between scored points.
@@ -24,18 +25,13 @@ SCORED = 16
 YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
 
 Settings = dict[str, Any]
-#: Label and settings of each row.
-VARIANTS: dict[str, tuple[str, Settings]] = {
-    "stack": ("the stack", {}),
-    "steady": ("the stack, `steady=True`", {"steady": True}),
-}
+#: Settings of each row.
+VARIANTS: dict[str, Settings] = {"the stack": {}, "the stack, `steady=True`": {"steady": True}}
 
 
 class Case(NamedTuple):
     """Scenes of a tongue, and the true ``vx`` and ``vy`` on ``(year, point)``."""
 
-    seed: int
-    kind: str
     cube: xr.Dataset
     truth: xr.Dataset
 
@@ -47,7 +43,7 @@ class Case(NamedTuple):
 @cache
 def load_case(seed: int) -> Case:
     """Render a case; its years run between the mean dates of consecutive summers."""
-    kind, tongue = draw_changing_tongue(seed)
+    _, tongue = draw_changing_tongue(seed)
     cube = tongue.render()
     dates = pd.Series(cube.time.values)
     middles = dates.groupby(dates.dt.year).mean()
@@ -58,7 +54,7 @@ def load_case(seed: int) -> Case:
     truth = xr.Dataset({"vx": (axes, vx), "vy": (axes, vy)}, {"x": cube.x, "y": cube.y})
     truth = truth.isel(y=xr.Variable("point", rows), x=xr.Variable("point", columns))
     bounds = {"start": ("year", periods.left), "end": ("year", periods.right)}
-    return Case(seed, kind, cube, truth.assign_coords(bounds | {"year": middles.index[1:]}))
+    return Case(cube, truth.assign_coords(bounds | {"year": middles.index[1:]}))
 
 
 def _with_stack(case: Case, settings: Settings) -> xr.Dataset:
@@ -82,27 +78,22 @@ def score_years(found: xr.Dataset, truth: xr.Dataset) -> dict[str, float]:
     }
 
 
-def score_case(seed: int, settings: Settings) -> dict[str, Any]:
-    """Solve a case, unless the result is stored, and score it."""
+def score_case(seed: int, settings: Settings) -> dict[str, float]:
+    """Solve a case, and score it."""
     case = load_case(seed)
-    found = kept_map("stack", _with_stack, case, settings)
-    about = {"seed": seed, "kind": case.kind, "points": case.truth.sizes["point"]}
-    return about | score_years(found, case.truth) | {"seconds": found.seconds}
-
-
-def _score_variant(label: str, settings: Settings) -> dict[str, Any]:
-    cases = [score_case(seed, settings) for seed in TEST]
-    return {"label": label, "settings": settings, "cases": cases}
+    return score_years(_with_stack(case, settings), case.truth)
 
 
 def main() -> None:
     """Run the command line."""
     warnings.simplefilter("ignore")  # of surges, and of scenes without stable ground
-    gdiv.velocity_from_stack(Tongue(scenes=3).render())  # so that compiling is not timed
-    rows = Rows(TARGET)
-    for key, variant in VARIANTS.items():
-        score = partial(_score_variant, *variant)
-        rows.keep((key,), identify("stack tongues", score), score)
+    rows = {}
+    for label, settings in VARIANTS.items():
+        cases = pd.DataFrame([score_case(seed, settings) for seed in TEST])
+        intervals = {name: mean_with_interval(cases[name]) for name in ("error", "change")}
+        rows[label] = cases.mean().to_dict() | intervals
+    table = pd.DataFrame.from_dict(rows, orient="index").rename_axis("method")
+    print_table(f"{len(TEST)} tongues that change", table)
 
 
 if __name__ == "__main__":

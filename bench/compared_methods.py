@@ -10,8 +10,8 @@ import cv2
 import numpy as np
 import xarray as xr
 from chips import autorift_with_gaps
-from method_rows import Ends, clear_scenes, stack_pairs, years_of
 from summer_means import Peer, match_summers
+from swiss_cubes import Ends, clear_scenes, stack_pairs, years_of
 
 import gdiv
 from gdiv.pixels.arrays import Flow, Image
@@ -121,7 +121,6 @@ class Method(NamedTuple):
     """A way from the scenes of a glacier to its mean velocity."""
 
     label: str
-    uses: str  # methods of method_versions.py
     solve: Callable[..., xr.Dataset]  # of the cube, and perhaps of its `pairs`
     choose: Callable[[xr.Dataset], list[Ends]] = annual_pairs
 
@@ -134,18 +133,18 @@ class Method(NamedTuple):
 
 def _on_composites(chip: int) -> Method:
     solve = partial(match_summers, partial(_autorift, chip=chip))
-    return Method(f"composites, autoRIFT {chip}", "autorift joint", solve, successive_summers)
+    return Method(f"composites, autoRIFT {chip}", solve, successive_summers)
 
 
 #: Chips of 32 to 64 pixels are the default of autoRIFT; those of 16 to 32 suit narrow ice.
 SMALL, LARGE = (partial(_with_peer, partial(_autorift, chip=chip)) for chip in (16, 32))
 METHODS = {
-    "stack": Method("the stack", "stack", gdiv.velocity_from_stack, stack_pairs),
+    "stack": Method("the stack", gdiv.velocity_from_stack, stack_pairs),
     "composites-autorift-16": _on_composites(16),
     "composites-autorift-32": _on_composites(32),
-    "clear-autorift-16": Method("clear pairs, autoRIFT 16", "autorift", SMALL, clear_pairs),
-    "autorift-16": Method("autoRIFT 16", "autorift", SMALL),
-    "autorift-32": Method("autoRIFT 32", "autorift", LARGE),
-    "opencv-dis": Method("OpenCV DIS", "dis", partial(_with_peer, _dis)),
-    "zero": Method("zero motion", "images", _without_motion, lambda _: []),
+    "clear-autorift-16": Method("clear pairs, autoRIFT 16", SMALL, clear_pairs),
+    "autorift-16": Method("autoRIFT 16", SMALL),
+    "autorift-32": Method("autoRIFT 32", LARGE),
+    "opencv-dis": Method("OpenCV DIS", partial(_with_peer, _dis)),
+    "zero": Method("zero motion", _without_motion, lambda _: []),
 }

@@ -15,11 +15,12 @@ import numpy as np
 import pandas as pd
 import shapely
 import xarray as xr
+from tables import print_table
+from tongues import Tongue, draw_tongue
 
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.maps.flags import is_trusted
-from gdiv.twin.tongues import Tongue, draw_tongue
 
 FIRST_SEED = 3000
 TONGUES = 120
@@ -126,7 +127,8 @@ def main(count: int = TONGUES) -> None:
     for keys in (["ice", "place"], ["ice"]):
         groups = table.groupby(keys)
         shares = 100 * groups.mean(numeric_only=True).drop(columns="seed")
-        print(shares.round().assign(tongues=groups.seed.nunique()).to_string(), end="\n\n")
+        shares = shares.round().astype("Int64").assign(tongues=groups.seed.nunique())
+        print_table(f"Shares by {' and '.join(keys)}, %", shares)
 
 
 if __name__ == "__main__":

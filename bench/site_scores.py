@@ -6,7 +6,8 @@ import numpy as np
 import pandas as pd
 import pyproj
 import xarray as xr
-from scipy import ndimage, stats
+from scipy import ndimage
+from tables import mean_with_interval
 
 from gdiv.checks.data_sets import MILLAN, fetch_set
 
@@ -35,33 +36,23 @@ def _sample(velocity: xr.Dataset, points: pd.DataFrame) -> pd.DataFrame:
     )
 
 
-def score_sites(maps: list[xr.Dataset], sites: pd.DataFrame) -> dict[str, Any]:
-    """Average the scores of some crops at sites with ``x``, ``y``, ``vx`` and ``vy``.
+def score_sites(maps: list[xr.Dataset], sites: pd.DataFrame) -> tuple[dict[str, Any], pd.DataFrame]:
+    """Score some crops at sites with ``x``, ``y``, ``vx`` and ``vy``; also return each site's mean.
 
-    In ``trusted``, a gap or a flag counts as zero motion; ``kept`` leaves such sites out. In
-    ``doubts``, a ``sigma`` of zero means that the map states no error there.
+    In ``trusted``, a gap or a flag counts as zero motion. A ``sigma`` of zero means that the map
+    states no error there.
     """
-    tables = [_sample(velocity, sites) for velocity in maps]
-    every = pd.concat(tables).assign(withheld=lambda rows: rows.gap | rows.flagged)
+    every = pd.concat(_sample(velocity, sites) for velocity in maps)
+    every["withheld"] = every.gap | every.flagged
     every["trusted"] = np.where(every.withheld, every.measured, every.error)
     table = every.groupby(level=0).mean(numeric_only=True)
-
-    def with_interval(errors: pd.Series) -> list[float]:
-        drawn = stats.bootstrap([errors], np.mean, method="percentile", random_state=0)
-        return [errors.mean(), *drawn.confidence_interval]
-
-    return {
-        "error": with_interval(table.error),
-        "trusted": with_interval(table.trusted),
-        "kept": None if every.withheld.all() else every.error[~every.withheld.values].mean(),
-        "crops": [each.error.mean() for each in tables],
+    scores = {
+        "error": mean_with_interval(table.error),
+        "trusted": mean_with_interval(table.trusted),
         "bias": table.estimated.sum() / table.measured.sum() - 1,
-        "gaps": table.gap.sum(),
-        "flagged": table.flagged.sum(),
         "withheld": table.withheld.sum(),
-        "sites": table[["measured", "estimated", "error"]].astype(float).round(2).to_dict("list"),
-        "doubts": table[["flagged", "sigma"]].astype(float).round(2).to_dict("index"),
     }
+    return scores, table
 
 
 def score_cells(velocity: xr.Dataset, cells: pd.DataFrame) -> dict[str, float]:
@@ -75,11 +66,9 @@ def score_cells(velocity: xr.Dataset, cells: pd.DataFrame) -> dict[str, float]:
     }
 
 
-def read_sites(name: str, crs: str, year: int | None = None) -> pd.DataFrame:
-    """Average the surveys of each site of a set, or only those that end in a year."""
+def read_sites(name: str, crs: str) -> pd.DataFrame:
+    """Average the surveys of each site of a set."""
     surveys = pd.read_csv(fetch_set(name))
-    if year:
-        surveys = surveys[pd.to_datetime(surveys.end).dt.year == year]
     sites = surveys.groupby("name").mean(numeric_only=True)
     x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(sites.lon, sites.lat)
     return sites.assign(x=x, y=y)

@@ -1,48 +1,51 @@
-"""Score the stack against GPS, a published map and synthetic tongues; `make results` runs this."""
+"""Score the stack against GPS, a published map and synthetic tongues.
 
+``python bench/stack.py`` prints all tables; ``--parts sites time`` only some.
+"""
+
+import argparse
 import warnings
 from collections.abc import Callable
+from functools import cache
 from typing import Any
 
 import numpy as np
 import pandas as pd
 import xarray as xr
-from kept_results import Rows, identify, kept_map
-from method_rows import open_glacier, stack_of
-from method_versions import ROOT
 from site_scores import read_cells, read_sites
 from stack_time import measure_time
+from swiss_cubes import open_glacier
+from tables import mean_with_interval, print_table
+from tongues import draw_tongue
 
 import gdiv
 from gdiv.checks.data_sets import (
     RHONE_GPS,
     RHONE_TEST_GPS,
-    SETS,
     SILVRETTA_GPS,
     fetch_set,
-    identify_set,
 )
-from gdiv.checks.stake_scores import score_stakes
 from gdiv.checks.swiss_references import MILLAN_GRIDS
-from gdiv.twin.tongues import draw_tongue
 
 __all__ = ["VARIANTS", "main"]
 
-TARGET = ROOT / "results" / "published" / "bench-stack.json"
-#: Sites on the tongue of the Rhone Glacier; the others are in the firn basin.
-TONGUE = ("S05", "S07", "S09", "S23")
 #: Seeds of the drawn tongues that are scored.
 TEST_TONGUES = range(1000, 1024)
 solve = gdiv.velocity_from_stack
+
+
+@cache
+def stack_of(glacier: str) -> xr.Dataset:
+    """Solve the stack of a Swiss glacier."""
+    return solve(open_glacier(glacier)).load()
 
 
 def _main_orbit(cube: xr.Dataset) -> xr.Dataset:
     return cube.isel(scene=cube.orbit.values == pd.Series(cube.orbit.values).mode()[0])
 
 
-#: The stack, and the stack without one of its parts.
+#: The stack without one of its parts.
 VARIANTS: dict[str, Callable[[xr.Dataset], xr.Dataset]] = {
-    "the stack": solve,
     "no stationary layer": lambda cube: solve(cube, stationary=False),
     "near infrared alone": lambda cube: solve(cube.sel(band=cube.band.isin(["nir", "B08"]))),
     "one orbit alone": lambda cube: solve(_main_orbit(cube)),
@@ -59,27 +62,28 @@ def _within(errors: Any, sigmas: Any) -> dict[str, float]:
     return {"one_sigma": one, "two_sigma": two, "sigma": float(np.nanmedian(sigmas))}
 
 
-def score_gps() -> dict[str, Any]:
+def score_variants() -> None:
     """Compare each year of the Rhone Glacier with the development sites, for every variant."""
-    rows = {}
-    for name, variant in VARIANTS.items():
-        velocity = kept_map("stack", variant, open_glacier("rhone"))
-        table = _compare_years(velocity, RHONE_GPS)
-        rows[name] = _score_surveys(table)
-        rows[name]["tongue"] = table.vector_difference[table.name.isin(TONGUE)].mean()
-        if name == "the stack":
-            years = table.groupby("name")[["measured", "estimated"]].agg(list)
-            rows[name] |= {"by_year": years.to_dict("index"), "change": velocity.change}
-    return rows
+    maps = {"the stack": stack_of("rhone")}
+    maps |= {name: variant(open_glacier("rhone")) for name, variant in VARIANTS.items()}
+    rows = {name: _score_surveys(_compare_years(each, RHONE_GPS)) for name, each in maps.items()}
+    _print_rows("Each part of the stack, at the development sites, m/yr", "variant", rows)
 
 
-def score_all_sites() -> dict[str, Any]:
+def score_all_sites() -> None:
     """Compare each year with all sites and with both halves; no variant sees the test sites."""
-    velocity = stack_of(open_glacier("rhone"))
+    velocity = stack_of("rhone")
     halves = {"development": RHONE_GPS, "test": RHONE_TEST_GPS}
     tables = {half: _compare_years(velocity, name) for half, name in halves.items()}
     tables["all"] = pd.concat(tables.values(), ignore_index=True)
-    return {half: _score_surveys(table) for half, table in tables.items()}
+    rows = {half: _score_surveys(table) for half, table in tables.items()}
+    _print_rows("Annual surveys of the Rhone Glacier, m/yr", "sites", rows)
+    years = tables["development"].set_index(["name", "year"])[["measured", "estimated"]]
+    print_table(f"Each year, m/yr; {velocity.change}", years)
+
+
+def _print_rows(title: str, index: str, rows: dict[str, Any]) -> None:
+    print_table(title, pd.DataFrame.from_dict(rows, orient="index").rename_axis(index))
 
 
 def _compare_years(velocity: xr.Dataset, surveys: str) -> pd.DataFrame:
@@ -88,11 +92,11 @@ def _compare_years(velocity: xr.Dataset, surveys: str) -> pd.DataFrame:
 
 def _score_surveys(table: pd.DataFrame) -> dict[str, Any]:
     errors = [table.vx - table.measured_vx, table.vy - table.measured_vy]
-    sites = table.groupby("name")[["measured", "estimated", "error", "vector_difference"]]
-    scores = score_stakes(table, keep_flagged=True) | _within(
-        errors, [table.vx_error, table.vy_error]
-    )
-    return scores | {"by_site": sites.mean().round(1).to_dict("index")}
+    sites = table.groupby("name")[["measured", "estimated", "vector_difference"]].mean().dropna()
+    return {
+        "error": mean_with_interval(sites.vector_difference),
+        "bias": sites.estimated.sum() / sites.measured.sum() - 1,
+    } | _within(errors, [table.vx_error, table.vy_error])
 
 
 def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[str, float]:
@@ -108,7 +112,7 @@ def _against_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Any) -> dict[st
     }
 
 
-def score_tongues() -> dict[str, Any]:
+def score_tongues() -> None:
     """Score drawn tongues that no setting was chosen on; a gap counts as zero motion."""
     rows = {}
     for seed in TEST_TONGUES:
@@ -126,7 +130,10 @@ def score_tongues() -> dict[str, Any]:
                 "kind": "outlet" if tongue.speed > 20 else "icefall" if tongue.icefall else "plain",
             }
         )
-    return rows
+    cases = pd.DataFrame(rows.values())
+    print_table(f"{len(cases)} drawn tongues", cases.groupby("kind").mean())
+    for end in ("min", "max"):
+        print_table(f"Their {end}imum", cases.groupby("kind").agg(end))
 
 
 def _silent(velocity: xr.Dataset, vx: Any, vy: Any, chosen: Any) -> dict[str, float]:
@@ -142,11 +149,11 @@ def _at(velocity: xr.Dataset, x: Any, y: Any) -> xr.Dataset:
     return velocity.sel(x=xr.DataArray(x), y=xr.DataArray(y), method="nearest")
 
 
-def score_other_ice() -> dict[str, Any]:
+def score_other_ice() -> None:
     """Compare slow ice with GPS, and fast ice with the map of Millan et al. (2022)."""
     cube = open_glacier("silvretta")
     sites = read_sites(SILVRETTA_GPS, cube.crs)
-    found = _at(stack_of(cube), sites.x.to_numpy(), sites.y.to_numpy())
+    found = _at(stack_of("silvretta"), sites.x.to_numpy(), sites.y.to_numpy())
     vx, vy = sites.vx.to_numpy(), sites.vy.to_numpy()
     silvretta = _silent(found, vx, vy, ...) | {
         "sites": len(sites),
@@ -155,7 +162,7 @@ def score_other_ice() -> dict[str, Any]:
     }
     millan = {}
     for name in MILLAN_GRIDS:
-        cells, whole = read_cells(name), stack_of(open_glacier(name))
+        cells, whole = read_cells(name), stack_of(name)
         found = _at(whole, cells.x.to_numpy(), cells.y.to_numpy())
         speed, flagged = np.hypot(cells.vx, cells.vy).to_numpy(), found["flags"].values != 0
         highest = found.v + 3 * np.maximum(found.vx_error, found.vy_error)
@@ -165,25 +172,26 @@ def score_other_ice() -> dict[str, Any]:
             "flagged": flagged.mean(),
             "silent": ((highest.values < 0.6 * speed) & ~flagged).mean(),
         }
-    return {"silvretta": silvretta, "millan": millan}
+    _print_rows("Slow ice against GPS, m/yr", "glacier", {"silvretta": silvretta})
+    _print_rows("Fast ice against Millan's map", "glacier", millan)
 
 
 PARTS = {
-    "gps": score_gps,
+    "variants": score_variants,
     "sites": score_all_sites,
     "other": score_other_ice,
     "tongues": score_tongues,
-    "time": measure_time,
+    "time": lambda: _print_rows("Time and memory", "cube", measure_time()),
 }
 
 
 def main() -> None:
     """Run the command line."""
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--parts", nargs="+", choices=PARTS, default=list(PARTS))
     warnings.simplefilter("ignore")  # the scenes have no stable ground
-    rows = Rows(TARGET)
-    data = [identify_set(name) for name in SETS]
-    for name, score in PARTS.items():
-        rows.keep((name,), identify("stack tongues stakes loading", score, data), score)
+    for name in parser.parse_args().parts:
+        PARTS[name]()
 
 
 if __name__ == "__main__":

@@ -11,11 +11,10 @@ import subprocess
 import sys
 
 import xarray as xr
+from large.revisions import ROOT
 from large.valleys import Valleys
-from method_rows import open_glacier
-from method_versions import ROOT
-
-from gdiv.twin.tongues import Tongue
+from swiss_cubes import open_glacier
+from tongues import Tongue
 
 __all__ = ["measure_time"]
 

@@ -8,7 +8,7 @@ import pytest
 import xarray as xr
 from places import ROOT
 
-from gdiv.twin.tongues import Tongue
+from bench.tongues import Tongue
 
 sys.path.insert(0, str(ROOT / "bench"))
 import change
@@ -25,7 +25,7 @@ def test_a_gap_and_a_flag_cost_the_same():
     gap = xr.Dataset({"vx": vx, "vy": vx + 1})
     flag = gap.fillna({"vx": 3, "vy": 4}).assign(flags=vx.isnull())
     for velocity in (gap, flag):
-        scores = site_scores.score_sites([velocity, velocity], sites)
+        scores, _ = site_scores.score_sites([velocity, velocity], sites)
         assert (scores["error"][0], scores["trusted"][0], scores["withheld"]) == (0, 2.5, 1)
 
 

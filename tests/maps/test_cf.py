@@ -10,8 +10,8 @@ import xarray as xr
 from yearly_maps import make_stack, make_years
 
 import gdiv
+from bench.tongues import Tongue
 from gdiv.maps.export import write_zarr
-from gdiv.twin.tongues import Tongue
 
 CHECKER = shutil.which("compliance-checker")
 #: Names that are in version 93 of the table of standard names.

@@ -15,6 +15,7 @@ import xarray as xr
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
+from bench.tongues import Tongue
 from gdiv.base.errors import InputError
 from gdiv.checks.stake_scores import score_stakes
 from gdiv.maps.flags import is_trusted
@@ -24,7 +25,6 @@ from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_training import choose_sample
 from gdiv.raft.paper_network import new_network
 from gdiv.stack import layout
-from gdiv.twin.tongues import Tongue
 
 pytestmark = [pytest.mark.push, pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 

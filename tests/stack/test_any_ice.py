@@ -8,9 +8,9 @@ import pytest
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
+from bench.tongues import Tongue
 from gdiv.maps.flags import has_flag
 from gdiv.stack.summary import format_stack, summarise_stack
-from gdiv.twin.tongues import Tongue
 
 pytestmark = pytest.mark.slow
 

@@ -7,9 +7,9 @@ import pytest
 import shapely
 
 import gdiv
+from bench.tongues import Tongue, draw_changing_tongue
 from gdiv.stack.seasons import Kind, Timeline
 from gdiv.stack.summary import format_stack, summarise_stack
-from gdiv.twin.tongues import Tongue, draw_changing_tongue
 
 pytestmark = pytest.mark.slow
 

@@ -10,11 +10,11 @@ from scipy import ndimage
 from two_layers import MIDDLE, make_cube, render_flow
 
 import gdiv
+from bench.tongues import Tongue
 from gdiv.pixels.cells import Cells
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.cross_validation import FOLDS, score_against_chance
 from gdiv.stack.false_motion import find_counterflow
-from gdiv.twin.tongues import Tongue
 
 pytestmark = pytest.mark.slow
 

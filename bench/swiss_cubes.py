@@ -1,10 +1,9 @@
-"""Parts of the benches that compare whole methods: their scenes, pairs and reference."""
+"""The real scenes of the benches, the clear ones among them, and their pairs."""
 
 from functools import cache
 
 import numpy as np
 import xarray as xr
-from kept_results import kept_map
 
 import gdiv
 from gdiv.base.conventions import DAYS_PER_YEAR
@@ -13,7 +12,7 @@ from gdiv.checks.data_sets import fetch_stack
 from gdiv.scenes.clearest import judge_appearance, sample_glacier
 from gdiv.stack.pairing import choose_pairs
 
-__all__ = ["Ends", "clear_scenes", "open_glacier", "stack_of", "stack_pairs", "years_of"]
+__all__ = ["Ends", "clear_scenes", "open_glacier", "stack_pairs", "years_of"]
 
 #: Positions of the earlier and the later scene of a pair.
 Ends = list[int]
@@ -23,11 +22,6 @@ Ends = list[int]
 def open_glacier(name: str) -> xr.Dataset:
     """Load the real scenes of a Swiss glacier."""
     return gdiv.open_stack(fetch_stack(name)).load()
-
-
-def stack_of(cube: xr.Dataset) -> xr.Dataset:
-    """Solve the stack, unless a bench has done so."""
-    return kept_map("stack", gdiv.velocity_from_stack, cube)
 
 
 def clear_scenes(cube: xr.Dataset) -> list[bool]:
