@@ -28,3 +28,10 @@ def load_lazily(server, glacier, twin):
     items = archive.find_items(source, glacier, [2020, 2021])
     table = twin["table"].query("season_year < 2022")
     return archive_cube.load_cube(items, table, source, twin["grid"]), table
+
+
+def load_bands(items, scenes, source, grid, bands):
+    """Open some assets of some scenes, with their clouds and their classification."""
+    files = archive_cube.find_files(items, scenes, source)
+    lattice = archive_cube.divide_grid(items, files, source, grid)
+    return archive_cube.open_scenes(items, files, scenes, bands, source, lattice)

@@ -9,13 +9,13 @@ import rasterio
 import shapely
 import xarray as xr
 from affine import Affine
+from local_archive import load_bands
 from odc.geo.geobox import GeoBox
 from places import file_source
 from rasters import write_geotiff
 
 import gdiv
 from gdiv.catalog import Glacier
-from gdiv.scenes.archive_cube import load_bands
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items

@@ -19,9 +19,8 @@ from two_layers import make_cube
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.maps.years import list_year_maps
-from gdiv.study.annual import solve_stack, stack_product
 from gdiv.jobs.glacier_plan import plan_glacier
+from gdiv.maps.years import list_year_maps
 from gdiv.region import running
 
 pytestmark = [
@@ -199,11 +198,10 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, framed, monkeypatch):
     Path("study.yaml").write_text(yaml.safe_dump(catalog), encoding="utf-8")
     monkeypatch.setenv(OWN_CATALOG, "study.yaml")
     source = f"earth-search@{scenes.url}"
-    options = ["--profile", "full", "--source", source, "-o", "study", "--only", "01,02"]
+    options = ["--profile", "full", "--source", source, "-o", "study", "--only", "01,02,05"]
     assert main(["run", "ice", *options]) == 0
     study = gdiv.open_study("ice", "full", source, "study")
-    study.save("stack", solve_stack(study))
-    study.publish_stack(stack_product(study))
+    gdiv.publish_maps(study, {"stack": study.open("stack")})
     check(read("study/products/stack"), expected)
 
 

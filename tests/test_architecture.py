@@ -4,7 +4,10 @@ import re
 import subprocess
 import sys
 import tomllib
+from collections import Counter
+from importlib import import_module
 from pathlib import Path
+from pkgutil import resolve_name
 
 import pytest
 import yaml
@@ -32,6 +35,25 @@ def test_packages_import_only_packages_below_them():
 @pytest.mark.parametrize("folder", FOLDERS, ids=Path.as_posix)
 def test_imports_have_no_cycle(folder):
     assert rooms.circular(rooms.arrows(ROOT / folder, ".".join(folder.parts))) == []
+
+
+def test_rooms_are_one_folder_deep():
+    modules = [path.relative_to(ROOT / "gdiv") for path in (ROOT / "gdiv").rglob("*.py")]
+    assert [path for path in modules if len(path.parts) > 2] == []
+
+
+def test_no_two_modules_share_a_name():
+    names = Counter(path.stem for path in (ROOT / "gdiv").rglob("*.py") if path.stem != "__init__")
+    assert [name for name, count in names.items() if count > 1] == []
+
+
+@pytest.mark.slow
+def test_docstrings_name_what_exists_and_public_things_by_their_public_names():
+    packages = import_module("gdiv.figures"), import_module("gdiv")
+    public = {id(getattr(p, name)): f"{p.__name__}.{name}" for p in packages for name in p.__all__}
+    for path in (ROOT / "gdiv").rglob("*.py"):
+        for name in re.findall(r"(?<!`)`(gdiv(?:\.\w+)+)`", path.read_text(encoding="utf-8")):
+            assert public.get(id(resolve_name(name)), name) == name, path.name
 
 
 def test_a_map_does_not_stand_on_the_twin():
@@ -147,12 +169,6 @@ def test_links_in_documents_have_a_target_that_github_shows():
                 text = target.read_text(encoding="utf-8")
                 assert "```{include}" not in text, f"{path.name}: {name} only includes its text"
                 assert not anchor or anchor in list_anchors(text), f"{path.name}: {name}#{anchor}"
-
-
-@pytest.mark.core
-@pytest.mark.slow
-def test_the_readme_shows_the_published_results():
-    subprocess.run([sys.executable, ROOT / "results" / "render.py", "--check"], check=True)
 
 
 def test_commands_in_the_readme_exist():

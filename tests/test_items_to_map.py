@@ -60,7 +60,7 @@ def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, s
 
     network = new_network(DEMO.chain.network)
     untrained = score_network()
-    tiles = cut_tiles(images, labels, ice, DEMO)
+    tiles = cut_tiles(images, labels, ice, DEMO.chain, DEMO.tile)
     config = training_config(STEPS, DEMO.batch, 0, DEMO.chain.network)
     training = Training(network, tiles["train"].draw, config, tmp_path / "network.safetensors")
     for batch, flow in training:

@@ -12,7 +12,7 @@ from gdiv.catalog import load_catalog
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.folder_items import write_items
 from gdiv.scenes.outlines import read_vector
-from gdiv.study.opening import resolve_source
+from gdiv.scenes.sources import resolve_source
 
 
 def prepare(real, key, folder):

@@ -3,7 +3,7 @@
 import numpy as np
 from scipy import ndimage
 
-from gdiv.pixels.sampling import pixel_grid, sample_at
+from gdiv.pixels.sampling import pixel_grid
 from gdiv.pixels.textures import fractal_texture, smooth_field
 
 
@@ -60,3 +60,9 @@ def invert_flow(flow, steps=8):
         displacement = np.stack([sample_at(component, points) for component in flow])
         points = grid - displacement
     return points
+
+
+def sample_at(image, points):
+    """Sample an image bilinearly at columns and rows ``(2, ...)``, with SciPy."""
+    columns, rows = points
+    return ndimage.map_coordinates(image, [rows, columns], order=1, mode="nearest")

@@ -1,6 +1,5 @@
 """Keep users' text as text in CSV files, Markdown, figures and file names."""
 
-import html
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,8 +11,6 @@ from gdiv.base.files import hash_parts
 #: Place where a spreadsheet would begin a formula: at the start of a cell, or after a semicolon,
 #: which separates cells in many languages. Apostrophes count, so that the escape can be reversed.
 FORMULA = r"^{0}(?='*[\s=+@-])|(?<=;){0}(?='*[=+@-])"
-#: Characters with a meaning within a line of Markdown, apart from those of HTML.
-MARKUP = re.compile(r"[\\`*_\[\]{}$~|#]")
 #: Line breaks and other control characters, which are not valid in SVG.
 CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 #: Names that Windows reserves for devices.
@@ -51,22 +48,6 @@ def _replace_in_text(table: pd.DataFrame, pattern: str, replacement: str) -> pd.
     for name, column in table.select_dtypes(["object", "string", "category"]).items():
         replaced[name] = pd.Series(map(replace, column), table.index, object)
     return replaced.rename(columns=replace)
-
-
-def escape_markdown(text: str) -> str:
-    """Escape text for use within a line of Markdown.
-
-    Parameters
-    ----------
-    text : str
-        Any text.
-
-    Returns
-    -------
-    str
-        One line without HTML, links, emphasis or mathematics.
-    """
-    return html.escape(MARKUP.sub(r"\\\g<0>", CONTROLS.sub(" ", text)), quote=False)
 
 
 def escape_figure(text: object) -> str:

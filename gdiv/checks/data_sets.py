@@ -14,12 +14,12 @@ from pathlib import Path
 from typing import NamedTuple
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import cache_folder, hash_parts
+from gdiv.base.files import cache_folder
 from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
 from gdiv.base.safe_writing import replacing
 from gdiv.checks import swiss_references as references
-from gdiv.checks.originals import DataError, download, read_registry
+from gdiv.checks.originals import DataError, download
 from gdiv.checks.swiss_references import write_surveys
 from gdiv.checks.swiss_scenes import CROPS, write_aletsch, write_stack
 
@@ -98,13 +98,6 @@ def fetch_stack(glacier: str) -> Path:
     return fetch_set(STACKS[glacier])
 
 
-def fetch_together(*names: str) -> Path:
-    """Return one folder below which all of some sets lie, each under its name."""
-    folders = [find_own(name) for name in names]
-    first, *_ = [each for each in folders if each] if all(folders) else map(make_set, names)
-    return first.parents[names[0].count("/")]
-
-
 def make_set(name: str) -> Path:
     """Make a set from its originals, unless the cache has it."""
     if name not in SETS:
@@ -116,12 +109,6 @@ def make_set(name: str) -> Path:
         with replacing(path) as unfinished:
             SETS[name].write(originals, unfinished)
     return path
-
-
-def identify_set(name: str) -> str:
-    """Hash the pinned content of a set, without reading it."""
-    originals = read_registry()[SETS[name].originals]
-    return hash_parts(VERSION, *(each.sha256 for each in originals))[:12]
 
 
 def _cache() -> Path:

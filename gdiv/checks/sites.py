@@ -86,8 +86,22 @@ def _select_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> gpd.GeoDataFr
 def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: int | str) -> pd.DataFrame:
     """Read the nearest vector at each site within a map; a gap counts as no motion.
 
-    The ``residual`` is the length of the difference of the vectors, or without a surveyed direction
-    the absolute difference of the speeds. The ``error`` is the one that the map states.
+    Parameters
+    ----------
+    velocity : xarray.Dataset
+        ``vx`` and ``vy`` in m/yr, and optionally ``v_error``.
+    sites : pandas.DataFrame
+        The mean survey of each stake: its position ``x`` and ``y``, its ``speed``, and ``vx`` and
+        ``vy``, which are NaN without a direction.
+    crs : int or str
+        Projection of the map and of the sites.
+
+    Returns
+    -------
+    pandas.DataFrame
+        In m/yr: the ``measured`` and the ``estimated`` speed, the ``error`` that the map states,
+        and the ``residual``. That is the length of the difference of the vectors, or without a
+        surveyed direction the absolute difference of the speeds.
     """
     # A vector is stored at the start of the path whose mean it is.
     travel = velocity.attrs.get("travel_years", velocity.attrs.get("longest_years", 1))

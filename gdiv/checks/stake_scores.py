@@ -11,40 +11,21 @@ RESAMPLES = 2000
 MIN_SITES = 5
 
 
-def score_matchers(table: pd.DataFrame) -> pd.DataFrame:
-    """Summarise the comparison of each method with stakes, with gaps counted.
+def score_stakes(table: pd.DataFrame) -> dict[str, float]:
+    """Summarise the trusted estimates of a comparison with stakes.
 
-    Flagged estimates count here, or a method could improve its score by doubting difficult ice.
-
-    Parameters
-    ----------
-    table : pandas.DataFrame
-        Tables of `compare_with_stakes`, with the column ``matcher``.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per method; empty without stakes. ``sites`` and ``surveys`` that were measured in
-        the period of the velocity, and the number of surveys with an estimate, ``compared``. For
-        the latter: the mean absolute difference of the speeds, ``misfit``, and of the vectors,
-        ``vector_misfit`` (m/yr); ``speed_bias``, the sum of the differences relative to that of the
-        measured speeds; and ``within``, the number of differences within one stated sigma, NaN if
-        none is stated. With five or more sites, the misfits and the bias have 95 % intervals
-        (``_low``, ``_high``) from a bootstrap over sites, whose surveys share their errors.
-        Surveys at which a joint RAFT repeats its labels count only as ``repeated``.
+    ``sites`` and ``surveys`` were measured in the period of the velocity, and ``compared`` surveys
+    have a trusted estimate. Of these, ``misfit`` and ``vector_misfit`` are the mean absolute
+    differences of the speeds and of the vectors (m/yr), ``speed_bias`` is the sum of the
+    differences relative to that of the measured speeds, and ``within`` counts those within one
+    stated sigma. From five sites on, ``_low`` and ``_high`` give 95 % intervals. Surveys at which a
+    joint RAFT repeats its labels count only as ``repeated``.
     """
-    methods = table.groupby("matcher", sort=False)
-    scores = {name: score_stakes(rows, keep_flagged=True) for name, rows in methods}
-    return pd.DataFrame.from_dict(scores, orient="index")
-
-
-def score_stakes(table: pd.DataFrame, keep_flagged: bool = False) -> dict[str, float]:
-    """Compute the scores that `score_matchers` describes; by default, of trusted estimates only."""
     optional = [name for name in ("error", "vector_difference", "status") if name not in table]
     table = table.assign(**dict.fromkeys(optional, np.nan))
     counted = table[table.measured.notna() & (table.status != OTHER_PERIOD)]
     is_repeated = counted.reindex(columns=[REPEATS_LABEL])[REPEATS_LABEL].eq(True)
-    is_left_out = is_repeated | ((counted.status == FLAGGED) & (not keep_flagged))
+    is_left_out = is_repeated | (counted.status == FLAGGED)
     compared = counted[counted.difference.notna() & ~is_left_out].assign(one=1)
     compared = compared.assign(absolute=compared.difference.abs())
     scores: dict[str, float] = {

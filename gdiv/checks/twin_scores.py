@@ -31,7 +31,7 @@ def true_mosaic(mosaic: xr.Dataset, truth: xr.Dataset) -> xr.Dataset:
     Parameters
     ----------
     mosaic : xarray.Dataset
-        A stack, a joint map, or a mean of pairs from `gdiv.paper.average_pairs`.
+        A stack, a joint map, or a mean of pairs from `gdiv.average_pairs`.
     truth : xarray.Dataset
         Truth of the twin, from `gdiv.twin.truth.read_truth`.
 

@@ -173,10 +173,9 @@ def draw_colour_bar(
     label: str = "",
     extend: Literal["neither", "both", "min", "max"] = "neither",
     shrink: float = 0.75,
-    location: Literal["right", "bottom"] = "right",
 ) -> Colorbar:
     """Draw a colour bar beside `axes`, along `shrink` of their length."""
-    options = {"label": label, "extend": extend, "shrink": shrink, "location": location}
+    options = {"label": label, "extend": extend, "shrink": shrink}
     first: Any = axes if isinstance(axes, Axes) else axes.flat[0]
     bar: Colorbar = first.figure.colorbar(picture, ax=axes, aspect=25, **options)
     if isinstance(picture.norm, PowerNorm):  # its first step fills almost half of the bar

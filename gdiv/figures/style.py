@@ -34,9 +34,6 @@ NO_VALUE = "#d9d9d9"  # gaps in maps that have no scene below them
 BLUE = "#0072B2"
 VERMILION = "#D55E00"
 ORANGE = "#E69F00"
-PALETTE = [BLUE, VERMILION, "#009E73", "#CC79A7", ORANGE, "#56B4E9", "#000000"]
-#: Shapes of the series of a graph, which colours alone do not separate in grey print.
-MARKERS = ("o", "s", "^", "D", "v", "X", "P", "*")
 BAND_OPACITY = 0.25
 #: Width of most figures, inches: a column of a notebook or page.
 FIGURE_WIDTH = 7.4

@@ -70,7 +70,7 @@ def match_pairs(
 ) -> xr.Dataset:
     """Match every pair, lazily; the result does not depend on the chunks of the cube.
 
-    The arguments are as in `gdiv.paper.label_pairs`. The result has the float32 `LAYERS` along
+    The arguments are as in `gdiv.label_pairs`. The result has the float32 `LAYERS` along
     ``(pair, y, x)``, and the columns of the pairs as coordinates. With ``chain.registration``, the
     displacement is without the shift of each pair. Blocks without a pixel `within` take no time.
     """

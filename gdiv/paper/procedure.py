@@ -110,6 +110,8 @@ def label_pairs(
         Displacement ``u`` and ``v`` in pixels, and its ``quality``, the local correlation after
         the match, with dimensions ``(pair, y, x)``.
     """
+    if "band" in images.reflectance.dims:
+        raise ValueError("Horn-Schunck matches one band; select it, as with images.isel(band=0)")
     labels = match_pairs(images, pairs, chain, solve_horn_schunck, within)
     return labels.assign_attrs(matcher="paper-horn-schunck")
 

@@ -7,7 +7,7 @@ from gdiv.pixels.compilation import compile_kernel, f32, inline_kernel
 
 
 def interpolate(field: Component, columns: Component, rows: Component) -> Component:
-    """Sample at finite positions as `gdiv.pixels.sampling.sample_at` does, but much faster."""
+    """Sample bilinearly at finite positions; beyond the frame, the nearest pixel counts."""
     x, y = (np.ascontiguousarray(each, float).ravel() for each in (columns, rows))
     values = np.empty(columns.size)
     _interpolate(np.ascontiguousarray(field, float), x, y, values)

@@ -51,7 +51,7 @@ CAUTION = (
 def map_with_pairs(
     cube: xr.Dataset | xr.DataArray, masks: Masks | None, network: Raft
 ) -> xr.Dataset:
-    """Map any cube as `gdiv.paper.average_pairs` does, without errors or flags.
+    """Map any cube as `gdiv.average_pairs` does, without errors or flags.
 
     The network's card gives the steps of its training; without one, those of the paper apply.
     """
@@ -148,19 +148,19 @@ def predict_pairs(
     Parameters
     ----------
     images, pairs, chain : xarray.Dataset, pandas.DataFrame, gdiv.catalog.Chain
-        As in `gdiv.paper.label_pairs`.
+        As in `gdiv.label_pairs`.
     network : Raft
         The trained network. It matches on a GPU where there is one.
     tile : int, optional
         Side of its training tiles, in pixels. A network that normalises its features over the
-        whole input, as the preset ``paper`` does, is given tiles of this size.
+        whole input, as the preset ``paper`` does, is given tiles of this size, or of 128.
     within : ndarray of bool, shape (H, W), optional
         Match only these pixels; the others get no vector.
 
     Returns
     -------
     xarray.Dataset
-        As from `gdiv.paper.label_pairs`.
+        As from `gdiv.label_pairs`.
     """
     check_runnable(network)
     predict = partial(_predict, network, max(tile, MIN_TILE) if network.config.norm else None)

@@ -39,7 +39,7 @@ def cut_tiles(
     Parameters
     ----------
     images, labels : xarray.Dataset
-        From `gdiv.paper.prepare_images` and `gdiv.paper.label_pairs`.
+        From `gdiv.prepare_images` and `gdiv.label_pairs`.
     ice : ndarray of bool, shape (H, W)
         True on the glacier. A small glacier gets smaller tiles.
     chain : gdiv.catalog.Chain

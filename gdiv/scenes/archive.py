@@ -6,8 +6,8 @@ A failed request ends the search. Only an empty reply may lead to another collec
 import json
 import warnings
 from collections import Counter
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager, suppress
 from datetime import date
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -91,15 +91,9 @@ def find_items(
         If the source cannot be read, has no scenes in the seasons, or does not respond.
     """
     location = redacted(str(source.path or source.url))
-    try:
-        search = _search_file if source.kind == "file" else _search_service
+    search = _search_file if source.kind == "file" else _search_service
+    with _reading(source):
         items = search(source, glacier, years, searches or {})
-    except (FixableError, MemoryError):
-        raise
-    except Exception as error:  # a file or a service may hold anything
-        if source.kind == "file":
-            raise SceneError(f"{location} could not be read: {error}") from None
-        raise _unreachable(location, error) from None
 
     dated = [item for item in items if _season_of(item, glacier) in years]
     if not dated:
@@ -111,6 +105,21 @@ def find_items(
     dated.sort(key=lambda item: (_day_of(item), read_id(item)))
     undated = sorted((item for item in items if not _day_of(item)), key=read_id)
     return _with_unique_ids([_prepare(item, source) for item in dated + undated])
+
+
+@contextmanager
+def _reading(source: Source) -> Iterator[None]:
+    """Turn any fault of a file or a service, which may hold anything, into one clear error."""
+    if source.kind == "twin":
+        raise SceneError("a twin has no archive until a study renders it; use its `study.source`")
+    try:
+        yield
+    except (FixableError, MemoryError):
+        raise
+    except Exception as error:
+        if source.kind == "file":
+            raise SceneError(f"{redacted(str(source.path))} could not be read: {error}") from None
+        raise _unreachable(str(source.url), error) from None
 
 
 def suggest_sources(years: list[int], tried: Source | None = None) -> str:
@@ -171,10 +180,14 @@ def _search_service(
     for year in years:
         first, last = glacier.season.dates(year)
         query: dict[str, Any] = {"bbox": glacier.bbox, "datetime": f"{first}/{last}"}
-        if year in searches:  # the other collection must meet the same conditions
-            query = searches[year].get_parameters()
-        query = {"collections": [source.collection], "limit": PAGE_SIZE} | query
-        season = _read_pages(searches.get(year) or client.search(**query), glacier)
+        own = searches.get(year)
+        if own is not None:  # the other collection must meet the same conditions
+            stated = own.get_parameters().items()
+            query = {name.replace("-", "_"): value for name, value in stated}  # filter-lang
+        if "collections" not in query:  # the source describes the numbers of only its own
+            query = {"collections": [source.collection], "limit": PAGE_SIZE} | query
+            own = None
+        season = _read_pages(own or client.search(**query), glacier)
         if source.fill_from:
             others = client.search(**query | {"collections": [source.fill_from]})
             season |= _fill_season(others, source.fill_from, glacier, year, season)
@@ -305,13 +318,19 @@ def open_archive(source: Source) -> "Client":
     -------
     pystac_client.Client
         Client, which repeats requests that fail. Offline, only ``bbox`` and ``datetime`` apply.
+
+    Raises
+    ------
+    SceneError
+        If the source cannot be read, or does not respond.
     """
-    if source.kind == "stac":
-        return open_service(str(source.url))
+    with _reading(source):
+        if source.kind == "stac":
+            return open_service(str(source.url))
+        items = read_collection(Path(str(source.path)))
     from pystac_client import Client, ConformanceClasses  # slow to import, as in `open_service`
     from pystac_client.stac_api_io import StacApiIO
 
-    items = read_collection(Path(str(source.path)))
     link = {"rel": "search", "href": OFFLINE, "type": "application/geo+json", "method": "POST"}
     landing = {"type": "Catalog", "stac_version": "1.0.0", "id": "offline", "description": "-"}
     page = landing | {"links": [link], "conformsTo": [ConformanceClasses.ITEM_SEARCH.valid_uri]}

@@ -7,6 +7,7 @@ import pandas as pd
 import xarray as xr
 from odc.geo.geobox import GeoBox
 
+from gdiv.base.errors import SceneError
 from gdiv.catalog import Source
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.by_place import find_corner
@@ -35,7 +36,8 @@ def load_cube(
     grid : odc.geo.geobox.GeoBox
         Grid of the study.
     near : ndarray of bool, shape (H, W), optional
-        Read only the surroundings of these pixels, such as the ice; the others are NaN.
+        Download only the surroundings of these pixels, such as the ice; the others are NaN. Local
+        files are read whole.
 
     Returns
     -------
@@ -79,9 +81,15 @@ def load_stack(
 
 def find_files(items: list[Item], scenes: pd.DataFrame, source: Source) -> pd.DataFrame:
     """Make the table of the files of some scenes that have been judged."""
+    if scenes.empty:
+        raise SceneError("no scene is usable; the table of scenes gives the reason for each")
     by_id = {read_id(item): item for item in reversed(items)}  # the first of equal ones counts
     tiles = [by_id[tile] for scene in scenes.itertuples() for tile in list_tiles(scene)]
-    return select_files(list_files(tiles, source), scenes)
+    files = list_files(tiles, source)
+    if files.fault.any():
+        lost = files[files.fault != ""].iloc[0]
+        raise SceneError(f"{lost.id}: {lost.fault}; restore its file, or judge the scenes again")
+    return select_files(files, scenes)
 
 
 def select_files(files: pd.DataFrame, scenes: pd.DataFrame) -> pd.DataFrame:

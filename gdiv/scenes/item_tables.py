@@ -93,7 +93,7 @@ def describe_items(
 
 
 def list_files(items: Sequence[Item], source: Source) -> pd.DataFrame:
-    """Make the table of files of items that have been judged; a lost file fails when it is read."""
+    """Make the table of files of items that have been judged; a lost file has a ``fault``."""
     read_header = cache(list_layers)
     files: list[dict[str, Any]] = []
     for item in items:

@@ -62,12 +62,12 @@ def register_pairs(
     Parameters
     ----------
     cube : xarray.Dataset
-        Cube from `gdiv.scenes.cube.load_cube`. Snow in either scene, with a margin, is excluded
+        Cube from `gdiv.load_cube`. Snow in either scene, with a margin, is excluded
         from stable ground.
     pairs : pandas.DataFrame
-        Pair table from `gdiv.scenes.pairs.choose_pairs`, with or without the column ``set``.
+        Pair table from `gdiv.choose_pairs`, with or without the column ``set``.
     masks : xarray.Dataset
-        Masks from `gdiv.scenes.masks.make_masks`.
+        Masks from `gdiv.make_masks`.
     aligned : bool, optional
         True if the scenes are already co-registered: pairs that cannot be registered are then used
         with zero shift instead of being dropped.

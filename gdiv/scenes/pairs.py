@@ -4,20 +4,11 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
-import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import check_limit
-from gdiv.base.formats import with_scene_ids
 from gdiv.catalog import Glacier, Pairing
-from gdiv.pixels.arrays import Image
 from gdiv.scenes.sensors import parse_baseline, terrain_model
-
-#: Effect of mixed elevation models, and the fix.
-TERRAIN_ADVICE = (
-    "slopes and thinned ice can appear to move. Use the source copernicus, which is processed "
-    "uniformly, or earth-search-c1 for 2020, 2021 and from 2024."
-)
 
 
 def choose_pairs(
@@ -187,44 +178,3 @@ def label_sets(**tables: pd.DataFrame) -> pd.DataFrame:
     """Combine pair tables into one, with their names in the column ``set``."""
     labelled = [table.assign(set=name) for name, table in tables.items()]
     return pd.concat(labelled, ignore_index=True)
-
-
-def read_pair(cube: xr.Dataset, pair: Any) -> tuple[Image, Image]:
-    """Read the two images of a pair from the store of the cube.
-
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        Cube with the coordinate ``scene``, from `gdiv.scenes.cube.load_cube`.
-    pair : Series or named tuple
-        Row of the pair table, with ``reference`` and ``secondary``.
-
-    Returns
-    -------
-    reference, secondary : ndarray of float32, shape (H, W)
-        Reflectance; NaN where there is no data.
-    """
-    images = with_scene_ids(cube).reflectance
-    return images.sel(scene=pair.reference).values, images.sel(scene=pair.secondary).values
-
-
-def terrain_note(pairs: pd.DataFrame) -> str:
-    """Describe the pairs whose scenes were rectified with different elevation models.
-
-    Parameters
-    ----------
-    pairs : pandas.DataFrame
-        Pair table from `choose_pairs`.
-
-    Returns
-    -------
-    str
-        Their number and the fix; empty if there are none.
-    """
-    count = int(pairs.mixed_terrain.sum())
-    if not count:
-        return ""
-    return (
-        f"{count} of {len(pairs)} pairs compare scenes that ESA rectified differently (before "
-        f"processing baseline 03.00, after it, or in Collection 1): {TERRAIN_ADVICE}"
-    )

@@ -63,8 +63,8 @@ def resolve_source(name: str) -> Source:
             f"or one of: {', '.join(sources)}"
         )
     change = {
-        "label": path.parent.name,
-        "collection": path.parent.name,
+        "label": path.resolve().parent.name,
+        "collection": path.resolve().parent.name,
         "kind": "file",
         "path": str(path),
         "licence": "see the source",

@@ -1,14 +1,12 @@
 """Users' text stays text in CSV files, Markdown, figures and file names."""
 
 import csv
-import html
 import io
 import random
 import re
 
 import pandas as pd
 import pytest
-from markdown_it import MarkdownIt
 from matplotlib.figure import Figure
 
 from gdiv.base import escaping
@@ -34,14 +32,6 @@ def test_no_cell_is_a_formula_and_all_read_back_equal(tmp_path):
         cells = [cell for row in list(rows)[: len(TEXTS)] for cell in row]
         assert {cell for cell in cells if cell.startswith(tuple("=+-@\t"))} <= {"-1.5"}
     pd.testing.assert_frame_equal(escaping.read_csv(path, ["name"]), table)
-
-
-def test_markdown_shows_the_characters_of_the_text():
-    assert escaping.escape_markdown("<b>*x*") == r"&lt;b&gt;\*x\*"
-    for text in TEXTS + random_texts(200):
-        shown = MarkdownIt().renderInline(f"a {escaping.escape_markdown(text)} z")
-        assert "<" not in shown
-        assert html.unescape(shown) == "a " + re.sub(r"[\t\n]+", " ", text) + " z"
 
 
 def test_figures_show_dollar_signs():

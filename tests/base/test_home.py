@@ -10,7 +10,6 @@ from two_layers import make_cube
 import gdiv
 from gdiv.command import main
 from gdiv.scenes.own_cube import standardise_cube
-from gdiv.study import story
 
 
 @pytest.fixture(autouse=True)
@@ -25,7 +24,7 @@ def home(tmp_path, monkeypatch):
 
 
 def test_a_workspace_in_a_notebook_and_in_a_program(home):
-    assert story.begin_notebook("00", {"workspace": "~/first"}).folder == home / "first"
+    assert gdiv.begin_study("argentiere", workspace="~/first").folder == home / "first"
     assert gdiv.open_study("argentiere", workspace="~/second").folder == home / "second"
 
 

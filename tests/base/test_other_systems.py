@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from gdiv.base.files import read_record
+from gdiv.base.hashes import measure
 from gdiv.base.safe_writing import write_json
-from gdiv.study.stored.results import measure_size
 
 
 def test_a_refused_renaming_is_repeated(tmp_path, monkeypatch):
@@ -19,7 +19,7 @@ def test_a_refused_renaming_is_repeated(tmp_path, monkeypatch):
 
 def test_files_of_the_system_do_not_damage_a_store(tmp_path):
     (tmp_path / ".zattrs").write_text("{}")
-    before = measure_size(tmp_path)
+    before = measure(tmp_path)
     for name in ("._.zattrs", "desktop.ini"):
         (tmp_path / name).write_text("x")
-    assert measure_size(tmp_path) == before
+    assert measure(tmp_path) == before

@@ -109,9 +109,8 @@ def test_a_set_comes_from_the_users_folder_or_else_from_the_host(host, tmp_path)
     (own := tmp_path / "own/swiss/rhone").mkdir(parents=True)
     assert data_sets.fetch_stack("rhone") == own
     assert not host.requested
-    together = data_sets.fetch_together("swiss/rhone", data_sets.RHONE_GPS)
-    assert (together / "swiss/rhone/scenes.csv").exists()
-    assert together / data_sets.RHONE_GPS == data_sets.find_set(data_sets.RHONE_GPS)
+    fetched = data_sets.fetch_set(data_sets.RHONE_GPS)
+    assert host.requested and fetched == data_sets.find_set(data_sets.RHONE_GPS)
 
 
 @pytest.mark.parametrize(
@@ -141,20 +140,6 @@ def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp
     numbers = read_numbers(files, grid_of_items(items, "nir", study.glacier))[0].compute()
     np.testing.assert_array_equal(numbers[numbers > 0], PIXELS[2].ravel())
     assert study.stakes().name.tolist() == ["S05"]
-
-
-def test_make_real_passes_the_parameters_of_the_chosen_notebooks(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(ROOT / "archive")
-    monkeypatch.chdir(tmp_path)
-    calls = []
-    monkeypatch.setattr("gdiv.command.main", calls.append)
-    real = runpy.run_path(ROOT / "archive" / "real.py")
-    with pytest.raises(SystemExit, match="no notebook '99'"):
-        real["main"](["--only", "99"])
-    assert not calls, "nothing is downloaded"
-    (real["SCENES"] / "sentinel-2-l1c").mkdir(parents=True)
-    real["main"](["--only", "3,4"])
-    assert "all_years=true" in calls[-1] and "second=zmutt" not in calls[-1]
 
 
 def test_make_live_names_an_original_that_has_changed(host, tmp_path):

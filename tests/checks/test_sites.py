@@ -13,7 +13,7 @@ from gdiv.checks.sites import (
     average_residuals,
     average_surveys,
     compare_with_sites,
-    select_stakes,
+    select_sites,
 )
 from gdiv.checks.surveys import standardise_surveys
 from gdiv.scenes.grid import study_grid
@@ -91,6 +91,16 @@ def test_a_stake_counts_only_if_its_path_is_on_the_outline():
     columns |= {"start": pd.Timestamp("2016-09-01"), "end": pd.Timestamp("2017-09-01")}
     places = gpd.points_from_xy(x, np.full(len(x), south + 1500), crs=RHONE.crs)
     table = gpd.GeoDataFrame(columns, geometry=places)
-    surveys, sites, notes = select_stakes(standardise_surveys(table, RHONE.crs), RHONE, ice, grid)
-    assert list(surveys.name) == list(sites.index) == ["on"]
-    assert notes == ["outside the outline, and in no score: below, entering, off the grid"]
+    sites = select_sites(standardise_surveys(table, RHONE.crs), RHONE, ice, grid)
+    assert list(sites.index) == ["on"]
+    assert sites.attrs["notes"] == [
+        "outside the outline, and in no score: below, entering, off the grid"
+    ]
+
+
+def test_surveys_of_other_years_are_named_and_not_scored():
+    grid, ice = study_grid(RHONE.bbox, RHONE.crs), shapely.Point(EAST, NORTH).buffer(100)
+    sites = select_sites(at_one_place(year=[2016, 2021], speed=[40, 500]), RHONE, ice, grid)
+    assert sites.speed.to_dict() == {"A": 40}
+    assert sites.attrs["notes"] == ["outside the years of the study: 2021"]
+    assert select_sites(at_one_place(year=[], speed=[]), RHONE, ice, grid).empty

@@ -10,7 +10,7 @@ import xarray as xr
 from gdiv.catalog import load_catalog
 from gdiv.checks.stake_comparison import compare_with_stakes
 from gdiv.checks.stake_files import read_stakes
-from gdiv.checks.stake_scores import score_matchers, score_stakes
+from gdiv.checks.stake_scores import score_stakes
 
 
 @pytest.mark.filterwarnings("ignore:.*outside the map")
@@ -124,11 +124,9 @@ def test_gaps_count_and_surveys_of_other_periods_do_not():
 
 def test_repeated_surveys_of_a_site_do_not_narrow_the_interval():
     once = pd.DataFrame({"name": list("ABCDEF"), "measured": 30, "difference": np.arange(6.0)})
-    repeated = pd.concat([once] * 10).assign(matcher="repeated")
-    scores = score_matchers(pd.concat([once.assign(matcher="once"), repeated]))
-    low, value, high = scores.loc["once", ["misfit_low", "misfit", "misfit_high"]]
-    assert low < value == 2.5 < high
-    assert scores.misfit_low.tolist() == pytest.approx([low, low])
+    scores, repeated = score_stakes(once), score_stakes(pd.concat([once] * 10))
+    assert scores["misfit_low"] < scores["misfit"] == 2.5 < scores["misfit_high"]
+    assert repeated["misfit_low"] == pytest.approx(scores["misfit_low"])
 
 
 def test_a_map_without_errors_has_no_count_within_them():

@@ -8,7 +8,7 @@ from yearly_maps import NORTH, SPEEDS, SUMMERS, WEST, make_stack, make_years, wi
 
 from gdiv.checks.stake_comparison import compare_with_stakes
 from gdiv.checks.stake_files import StakeError, read_stake_table
-from gdiv.checks.stake_scores import score_matchers, score_stakes
+from gdiv.checks.stake_scores import score_stakes
 from gdiv.maps.flags import DOUBTS, FLAGS
 from gdiv.maps.periods import without_period
 from gdiv.maps.years import annual_velocity, without_years
@@ -64,7 +64,6 @@ def test_a_stack_of_any_format_gives_the_table_of_its_years(make):
     assert table.estimated.tolist() == pytest.approx(SPEED)
     assert table.status.tolist() == ["compared", "flagged", "compared"]
     assert (score_stakes(table)["compared"], score_stakes(table)["surveys"]) == (2, 3)
-    assert score_matchers(table.assign(matcher="stack")).compared.item() == 3
     for other in (annual_velocity(stack), with_time_axis(stack), stack.chunk()):
         pd.testing.assert_frame_equal(compare_with_stakes(other, make()), table)
 

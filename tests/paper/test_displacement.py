@@ -14,7 +14,7 @@ from gdiv.paper.displacement import match_pairs
 from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes import pair_registration, pairs
-from gdiv.twin.truth import read_truth, with_true_motion
+from gdiv.twin.truth import read_truth, true_velocity
 
 REGISTERED = Chain(registration=True)
 
@@ -123,7 +123,8 @@ def test_matching_is_lazy_and_recovers_the_motion_of_the_ice(matched, twin, twin
     with dask.config.set(scheduler=lambda *_, **__: pytest.fail("pixels were read")):
         lazy = match_pairs(chunked, table, REGISTERED, solve_horn_schunck)
     found = lazy.isel(pair=[0]).load()
-    true = with_true_motion(read_truth(twin_folder, found), found)
-    ice = twin["masks"].glacier.values
-    error = np.hypot(found.u - true.u, found.v - true.v).values[0, ice]
-    assert np.nanmean(error) < 0.5 * np.hypot(true.u, true.v).values[0, ice].mean()
+    dates = str(found.reference_date.values[0]), str(found.secondary_date.values[0])
+    years, ice = found.years.item(), twin["masks"].glacier.values
+    true = true_velocity(read_truth(twin_folder, found), years, dates) * years / found.spacing
+    error = np.hypot(found.u[0] - true.vx, found.v[0] + true.vy).values[ice]
+    assert np.nanmean(error) < 0.5 * np.hypot(true.vx, true.vy).values[ice].mean()

@@ -1,4 +1,4 @@
-"""Pairs matched in blocks: same result as whole pairs, stored block by block."""
+"""Pairs matched in blocks give the same result as whole pairs."""
 
 import numpy as np
 import pytest
@@ -11,7 +11,6 @@ from gdiv.paper import displacement, solve_horn_schunck
 from gdiv.paper.displacement import block_windows
 from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
-from gdiv.study.stored.writing import read_result, write_dataset
 
 REGISTERED = Chain(registration=True)
 SIZE = 600
@@ -95,68 +94,6 @@ def test_a_block_reads_only_the_chunks_of_its_window(scene, small_blocks):
     )
     lazy.u[0, :256, :256].compute()
     assert set(read) == {(0, 0), (0, 1), (1, 0), (1, 1)}, "of 3 x 3 chunks"
-
-
-@pytest.mark.slow
-def test_blocks_are_stored_as_they_finish(scene, small_blocks, tmp_path, monkeypatch):
-    data, *_ = scene
-    lazy = displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion)
-    write_dataset(lazy, tmp_path / "small.zarr", 32632)
-    assert read_result(tmp_path / "small.zarr", "dataset").u.data.chunksize == (1, SIZE, SIZE)
-    monkeypatch.setattr("gdiv.study.stored.writing.MAX_SMALL", displacement.LARGE)
-    write_dataset(lazy, tmp_path / "pairs.zarr", 32632)
-    for name, rows in (("small.zarr", 256), ("pairs.zarr", 128)):
-        stored = xr.open_zarr(tmp_path / name, consolidated=False)
-        assert np.array_equal(stored.u.values, lazy.u.values, equal_nan=True)
-        assert stored.u.encoding["chunks"] == (1, rows, 256)
-    opened = read_result(tmp_path / "pairs.zarr", "dataset")
-    assert opened.u.data.chunksize == (1, 128, SIZE)
-
-
-@pytest.mark.slow
-def test_an_interrupted_pair_resumes_with_the_missing_blocks(
-    scene, small_blocks, tmp_path, monkeypatch
-):
-    data, *_ = scene
-    match_block = displacement._match_block
-    matched = []
-    interruptions = [KeyboardInterrupt]
-
-    def counting(*arguments):
-        if len(matched) == 3 and interruptions:
-            raise interruptions.pop()
-        matched.append(arguments[-1])
-        return match_block(*arguments)
-
-    expected = displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion).compute()
-    monkeypatch.setattr(displacement, "_match_block", counting)
-    monkeypatch.setattr("dask.system.cpu_count", lambda: 1)
-    path = tmp_path / "pairs.zarr"
-    with pytest.raises(KeyboardInterrupt):
-        write_dataset(
-            displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion), path, 32632
-        )
-    write_dataset(displacement.match_pairs(data, PAIRS, REGISTERED, find_no_motion), path, 32632)
-    assert len(matched) == 4, "each of the 2 x 2 blocks once"
-    stored = read_result(path, "dataset")
-    for name in expected:
-        np.testing.assert_array_equal(stored[name], expected[name], name)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("change", ["crop", "lazy mask"])
-def test_changed_pairs_are_stored_with_all_their_values(change, scene, small_blocks, tmp_path):
-    data, _, stable = scene
-    pairs = PAIRS.loc[[0, 0]].reset_index(drop=True)
-    lazy = displacement.match_pairs(data, pairs, REGISTERED, find_no_motion)
-    if change == "crop":
-        lazy = lazy.isel(y=slice(7, 500), x=slice(30, 400))
-    else:
-        lazy["stable"] = lazy.u[0].variable.isnull() | stable
-    write_dataset(lazy, tmp_path / "pairs.zarr", 32632)
-    stored = read_result(tmp_path / "pairs.zarr", "dataset")
-    for name, expected in lazy.compute().variables.items():
-        np.testing.assert_array_equal(stored[name].values, expected.values, name)
 
 
 @pytest.mark.parametrize("shape", [(64, 64), (100, 65), (30, 200)])

@@ -3,10 +3,12 @@
 import numpy as np
 import pandas as pd
 import pytest
+import torch
 import xarray as xr
 from small_networks import make_network
 from velocity_fields import make_pair_table
 
+import gdiv
 from gdiv import paper
 from gdiv.catalog import Chain, load_catalog
 from gdiv.paper import solve_horn_schunck
@@ -15,8 +17,7 @@ from gdiv.pixels.matching import warp_back
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_prediction import predict_flow
-from gdiv.raft.pair_samples import cut_tiles, true_tiles
-from gdiv.raft.pair_scores import score_held_out
+from gdiv.raft.pair_samples import cut_tiles
 
 ICE = np.zeros((96, 256), bool)
 ICE[8:-8] = True
@@ -43,9 +44,7 @@ def labelled(cube):
 
 
 def cut(labelled, **steps):
-    smoke = load_catalog().profiles["smoke"]
-    profile = smoke.model_copy(update={"chain": Chain(**steps)})
-    return cut_tiles(*labelled, ICE, profile)
+    return cut_tiles(*labelled, ICE, Chain(**steps), tile=64)
 
 
 def test_the_profile_paper_has_the_default_steps_and_the_demo_those_of_a_short_training():
@@ -144,16 +143,54 @@ def test_tiles_follow_the_settings(labelled):
     assert all(abs(tile.column - held_out.column) >= 64 for tile in sets["train"].tiles)
 
 
-def test_held_out_rows_are_scored_on_the_same_pixels(labelled):
-    labels = labelled[1]
-    test = cut(labelled, split="space")["test"]
-    motion = labels.assign(u=xr.full_like(labels.u, 3), v=xr.zeros_like(labels.v))
-    table = score_held_out(make_network(), test, true_tiles(test, motion))
-    assert table.loc["zero motion", ["labels", "truth"]].tolist() == pytest.approx([2, 3], abs=0.1)
-    own = table.loc["the labels themselves"]
-    assert own.labels == 0 and own.truth == pytest.approx(1, abs=0.1)
-    unknown = score_held_out(make_network(), test, true_tiles(test, None))
-    assert unknown.truth.isna().all() and unknown.labels.equals(table.labels)
+def test_the_size_and_the_seed_of_tiles_apply(labelled):
+    first, again, other = (cut_tiles(*labelled, ICE, PAPER, 64, seed) for seed in (1, 1, 2))
+    assert first["train"].draw([0])[0].shape == (1, 2, 64, 64)
+    assert first["test"].tiles == again["test"].tiles != other["test"].tiles
+
+
+def test_another_method_can_match_the_pairs_of_a_displacement(labelled):
+    images, labels = labelled
+    assert paper.label_pairs(images, gdiv.list_matched(labels), PAPER).identical(labels)
+
+
+@pytest.mark.parametrize("summer", ["08-01", "12-31"], ids=["north", "across New Year"])
+def test_each_year_counts_once_however_many_pairs_it_has(summer):
+    one = make_displacement(u=[[[1, 1, np.nan]]] * 2, v=[[[0, 0, 0]]] * 2).isel(pair=[0] * 3)
+    ends = pd.Timestamp(f"2021-{summer}") + pd.to_timedelta([0, 30, 365], "D")
+    starts = ends - pd.Timedelta(days=365)
+    pairs = one.assign_coords(reference_date=("pair", starts), secondary_date=("pair", ends))
+    pairs["u"] = pairs.u * xr.DataArray(np.float32([1, 1, 4]), dims="pair")
+    pairs.u[2, 0, 1] = np.nan
+    mean = gdiv.average_years(pairs.chunk(pair=1))
+    assert mean.v.chunks and mean.v.units == "meter/year"
+    np.testing.assert_allclose(mean.v[0], [25, 10, np.nan])
+    assert (mean.first_date[:4], mean.last_date[:10]) == (f"{starts[1]:%Y}", f"{ends[2]:%Y-%m-%d}")
+
+
+def test_a_network_of_several_bands_trains_on_them_and_maps_them(cube, labelled):
+    second = cube.reflectance.isel(y=slice(None, None, -1))
+    bands = xr.concat([cube.reflectance, second], pd.Index(["nir", "blue"], name="band"))
+    images = gdiv.prepare_images(cube.assign(reflectance=bands.transpose("scene", ...)), ICE, PAPER)
+    np.testing.assert_array_equal(images.reflectance[:, 0], labelled[0].reflectance)
+    assert cut((images, labelled[1]))["train"].draw([0])[0].shape == (1, 4, 64, 64)
+    with pytest.raises(ValueError, match="one band"):
+        gdiv.label_pairs(images, PAIRS, PAPER)
+
+    network = gdiv.new_network(bands=2)
+    torch.nn.init.normal_(network.update.head[-1].weight, std=0.02)
+    matched = predict_pairs(images, PAIRS, PAPER, network).u.values[0]
+    expected = predict_flow(network, *images.reflectance.values)[0]
+    assert np.isfinite(matched[ICE]).mean() > 0.8 and expected.any()
+    np.testing.assert_array_equal(matched, np.where(np.isnan(matched), np.nan, expected))
+    with pytest.raises(ValueError, match="select its bands"):
+        predict_pairs(labelled[0], PAIRS, PAPER, network).compute()
+
+
+def test_only_the_wanted_pixels_are_predicted(labelled):
+    within = ICE & (np.arange(256) < 100)
+    found = np.isfinite(predict_pairs(labelled[0], PAIRS, PAPER, make_network(), within=within).u)
+    assert found.values[0][within].mean() > 0.8 and not found.values[0][~within].any()
 
 
 def test_pairs_are_predicted_by_the_given_network(labelled):

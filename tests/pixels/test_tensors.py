@@ -3,6 +3,7 @@
 import numpy as np
 import pytest
 import torch
+from texture_pairs import sample_at
 
 from gdiv.pixels import contrast, sampling, tensors
 from gdiv.pixels.textures import fractal_texture
@@ -29,7 +30,7 @@ def test_pixel_grids_are_equal():
 def test_sampling_is_equal_within_the_frame(image):
     points = np.random.default_rng(1).uniform(0, SIDE - 1, (2, 40, 40)).astype(np.float32)
     ours = tensors.sample(to_batch(image[None]), to_batch(points))[0, 0].numpy()
-    expected = sampling.sample_at(image, points)
+    expected = sample_at(image, points)
     # Positions are rounded to about 1e-5 pixels, times the largest step between pixels.
     assert np.abs(ours - expected).max() < 2e-5 * np.abs(np.diff(image)).max() + 1e-3
 

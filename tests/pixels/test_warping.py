@@ -2,8 +2,8 @@
 
 import numpy as np
 from scipy import ndimage
+from texture_pairs import sample_at
 
-from gdiv.pixels.sampling import sample_at
 from gdiv.pixels.warping import interpolate, interpolate_spline
 
 

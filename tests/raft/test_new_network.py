@@ -7,7 +7,6 @@ from small_networks import MovedTextures, train
 
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.pair_prediction import predict_flow
-from gdiv.raft.pair_scores import score_zero_motion
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import training_config
 
@@ -30,7 +29,7 @@ def test_a_network_fits_a_batch():
     samples = [(pair, flow)]
     batch = torch.from_numpy(pair[None]), torch.from_numpy(flow[None])
     network = new_network("narrow")
-    before = score_zero_motion(samples)
+    before = np.hypot(3, 2)
     history = train(network, lambda _: batch, training_config(24, 1), validation=samples)
     assert history[-1]["validation"] < 0.6 * before
 

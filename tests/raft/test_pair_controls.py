@@ -6,7 +6,7 @@ import torch
 from texture_pairs import shift_texture
 
 from gdiv.paper import solve_horn_schunck
-from gdiv.raft.pair_scores import run_controls
+from gdiv.raft.pair_controls import control_on_tiles
 
 
 class Measuring(torch.nn.Module):
@@ -27,5 +27,5 @@ def test_only_the_controls_tell_the_two_apart(make, expected):
     pair = np.float32(shift_texture(3, -2))[:, :96, :96]
     label = np.full_like(pair, np.nan)
     label[:, 16:-16, 16:-16] = np.reshape([3, -2], (2, 1, 1))
-    scores = run_controls(make(), [(pair, label)])
+    scores = control_on_tiles(make(), [(pair, label)])
     assert list(scores.values()) == pytest.approx(expected, abs=0.1)

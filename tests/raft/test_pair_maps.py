@@ -12,7 +12,7 @@ from velocity_fields import make_pair_table
 import gdiv
 from gdiv import paper
 from gdiv.base.errors import InputError
-from gdiv.catalog import Chain, load_catalog
+from gdiv.catalog import Chain
 from gdiv.raft import pair_maps
 from gdiv.raft.pair_maps import MAX_PAIRS, list_annual_pairs, map_with_pairs
 from gdiv.raft.pair_samples import cut_tiles
@@ -46,9 +46,8 @@ def learn(chain, steps):
     cube = xr.Dataset({"reflectance": (("scene", "y", "x"), scenes)}, {"scene": ["a", "b"]})
     images = paper.prepare_images(cube, np.ones_like(ICE), chain)
     labels = paper.label_pairs(images, make_pair_table(0, 0), chain).compute()
-    profile = load_catalog().profiles["smoke"].model_copy(update={"chain": chain})
     network = new_network("narrow")
-    tiles = cut_tiles(images, labels, np.ones_like(ICE), profile)["train"]
+    tiles = cut_tiles(images, labels, np.ones_like(ICE), chain, 64)["train"]
     train(network, tiles.draw, training_config(steps))
     return network
 

@@ -10,9 +10,9 @@ from texture_pairs import shift_texture
 
 from gdiv.raft import pair_prediction as prediction, pair_tiles as tiles
 from gdiv.raft.layers import PRESETS, RaftConfig, Update, Upsampling
+from gdiv.raft.pair_controls import predict_samples
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.pair_samples import Samples
-from gdiv.raft.pair_scores import predict_samples
 from gdiv.raft.paper_network import AllPairsCosts, Encoder, Raft, new_network
 from gdiv.raft.training import sequence_loss, training_config
 

@@ -27,7 +27,6 @@ from gdiv.scenes import access
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.rasters import DamageError, open_raster
-from gdiv.study.stored.writing import write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 GRID = GeoBox((300, 300), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
@@ -292,12 +291,14 @@ def test_links_are_signed_when_they_are_read_and_no_signature_is_kept(
     signed.expire()
     signed.broken["/token"] = 429
     with pytest.raises(UnreachableError, match="did not sign"):
-        write_dataset(cube, tmp_path / "cube.zarr", glacier.epsg)
+        cube.compute()
 
     signed.broken = {f"{cube.scene.item(0)}/B08": "corrupt"}
-    (omitted,) = write_dataset(cube, tmp_path / "cube.zarr", glacier.epsg)
+    with pytest.raises(DamageError, match="could not be read") as failure:
+        cube.compute()
+    cube.isel(scene=[1]).compute()
     kept = [path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()]
-    kept += [cloudpickle.dumps(cube), f"{omitted} {items} {table.to_csv()}".encode()]
+    kept += [cloudpickle.dumps(cube), f"{failure.value} {items} {table.to_csv()}".encode()]
     assert not any(b"secret-" in each for each in kept) and signed.refused == 0
 
 

@@ -14,12 +14,13 @@ from small_world import write_scenes
 from stac_server import StacServer
 from tiles import invent_item
 
-from gdiv import find_items, open_glacier
+from gdiv import find_items, open_archive, open_glacier
 from gdiv.base.errors import SceneError, UnreachableError
 from gdiv.catalog import Season, load_catalog
 from gdiv.scenes import archive, downloads
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.clearest import require_enough
+from gdiv.scenes.sources import resolve_source
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 YEARS = [2020, 2021, 2022]
@@ -223,9 +224,10 @@ def test_real_items_are_brought_into_the_current_version(stac_items, glacier, tm
         assert found["stac_version"] == pystac.get_stac_version(), path.name
 
 
-def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier):
+def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier, tmp_path):
     undated = {"id": "undated", "properties": {}}
-    client = archive.open_client(twin["source"], [*twin["items"], undated])
+    (tmp_path / "items.json").write_text(json.dumps({"features": [*twin["items"], undated]}))
+    client = open_archive(file_source(tmp_path / "items.json"))
 
     def search(**query):
         return [item["id"] for item in client.search(**query).items_as_dicts()]
@@ -237,3 +239,44 @@ def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier):
     assert search(bbox=glacier.bbox, datetime=period) == of_2021
     assert search(datetime="2020-01-01/..") == list(dates)
     assert search(bbox=(100, 0, 101, 1)) == []
+
+
+@pytest.mark.parametrize("text", [None, "", "{", "[1]", '{"features": [1]}'])
+def test_an_unreadable_file_is_no_archive(text, tmp_path):
+    if text is not None:
+        (tmp_path / "items.json").write_text(text)
+    with pytest.raises(SceneError, match="items.json could not be read"):
+        open_archive(file_source(tmp_path / "items.json"))
+
+
+def test_a_page_of_another_kind_and_a_twin_without_scenes_are_no_archives(server):
+    server.landing = lambda: {"message": "welcome"}
+    with pytest.raises(UnreachableError, match="127.0.0.1.*could not be read"):
+        open_archive(make_source(server))
+    with pytest.raises(SceneError, match="study renders it"):
+        open_archive(load_catalog().sources["twin"])
+
+
+@pytest.mark.parametrize("kind", ["stac", "file"])
+def test_an_own_search_replaces_that_of_its_year_only(kind, server, glacier, twin):
+    source = make_source(server) if kind == "stac" else twin["source"]
+    search = open_archive(source).search(bbox=glacier.bbox, datetime="2021-01-01/2021-08-15")
+    days = {item["id"]: item["properties"]["datetime"][:10] for item in twin["items"]}
+    expected = [name for name, day in days.items() if not "2021-08-15" < day < "2022"]
+    assert len(expected) < len(days) and any(days[name][:4] == "2021" for name in expected)
+    assert list_ids(find_items(source, glacier, YEARS, {2021: search})) == expected
+
+
+@pytest.mark.filterwarnings("ignore::pystac_client.warnings.DoesNotConformTo")
+def test_an_own_search_also_limits_the_collection_that_fills_a_season(server, glacier):
+    source = make_source(server, "earth-search-c1")
+    cloud = {"op": "<=", "args": [{"property": "eo:cloud_cover"}, 100]}
+    query = {"bbox": glacier.bbox, "datetime": "2021-01-01/2021-08-15", "filter": cloud}
+    search = open_archive(source).search(collections=[source.collection], **query)
+    items = find_items(source, glacier, [2021], {2021: search})
+    assert items and all(item["properties"]["datetime"] < "2021-08-16" for item in items)
+
+
+def test_a_file_in_the_current_folder_has_a_label(twin_folder, monkeypatch):
+    monkeypatch.chdir(twin_folder)
+    assert resolve_source("items.json").label == twin_folder.name

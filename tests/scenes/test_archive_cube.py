@@ -10,7 +10,7 @@ import pystac
 import pytest
 import rasterio
 from affine import Affine
-from local_archive import judge, judge_from, make_source
+from local_archive import judge, judge_from, load_bands, make_source
 from odc.geo.geobox import GeoBox
 from places import file_source
 from rasterio.windows import from_bounds
@@ -18,13 +18,14 @@ from rasters import write_geotiff
 from stac_server import StacServer
 from tiles import TEXTURE_ERROR, make_item, open_tiles, read_joined, texture, write_tile
 
-from gdiv import find_items, judge_scenes, load_cube
+from gdiv import find_items, judge_scenes, load_cube, load_stack
+from gdiv.base.errors import SceneError
 from gdiv.catalog import load_catalog
-from gdiv.scenes.archive_cube import load_bands
+from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import list_scenes
+from gdiv.scenes.clearest import CLOSE_PAIRS
 from gdiv.scenes.clouds import BARE, HIDDEN, SHADE, SNOW, UNKNOWN, WATER, to_view
-from gdiv.study.stored.writing import write_dataset
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 GRID = GeoBox((400, 600), Affine(10, 0, 700000, 0, -10, 5080000), "EPSG:32632")
@@ -146,12 +147,11 @@ def test_a_stored_table_of_an_earlier_release_gives_the_same_cube(twin, twin_cub
     assert load_cube(twin["items"], table, source, twin["grid"]).equals(twin_cube)
 
 
-def test_a_file_that_was_lost_after_its_verdict_is_no_empty_scene(twin, twin_cube, tmp_path):
+def test_a_file_that_was_lost_after_its_verdict_is_no_empty_scene(twin, twin_cube):
     items, name = copy.deepcopy(twin["items"]), twin_cube.scene.item(0)
     next(item for item in items if item["id"] == name)["assets"]["nir"]["href"] += ".gone"
-    cube = load_cube(items, twin["table"], twin["source"], twin["grid"])
-    (omitted,) = write_dataset(cube[{"scene": [0, 1]}], tmp_path / "cube.zarr", 32632)
-    assert omitted.startswith(f"{name} could not be read")
+    with pytest.raises(SceneError, match=f"{name}: .*restore its file"):
+        load_cube(items, twin["table"], twin["source"], twin["grid"])
 
 
 @pytest.mark.slow
@@ -323,3 +323,61 @@ def test_a_scene_with_other_pixels_is_resampled_and_reported(glacier, tmp_path):
     assert np.abs(read_joined([item], grid) - texture(grid))[8:-8, 8:-8].max() < 2 * TEXTURE_ERROR
     table, _ = list_scenes([item], file_source("items.json"), glacier, grid)
     assert table.reason[0].endswith("; resampled: pixels of 12 m")
+
+
+@pytest.mark.parametrize("limit", [None, 3])
+def test_the_stack_of_a_study_has_the_scenes_and_pixels_of_gdiv_glacier(twin, glacier, limit):
+    items, source, grid = twin["items"], twin["source"], twin["grid"]
+    ice, stable = twin["masks"].glacier.values, twin["masks"].stable.values
+    table = judge_scenes(
+        items, source, glacier, grid, ice, stable, for_stack=True, max_scenes=limit
+    )
+    expected = ArchiveStack(items, source, glacier, grid, ice)
+    expected.screen(limit or len(items), CLOSE_PAIRS if limit else 0)
+    expected.fetch()
+
+    cube = load_stack(items, table, source, grid, near=ice)
+    assert cube.reflectance.chunks and cube.sizes["band"] == 3
+    assert list(cube.scene.values) == list(expected.used.id)
+    assert cube.isel(band=0).equals(expected.open().isel(band=0))
+    if limit:
+        assert np.unique(cube.season_year, return_counts=True)[1].tolist() == [limit] * 3
+    else:
+        assert set(cube.scene.values) > set(table.id[table.verdict == "use"]), "cloudy ones too"
+
+
+def test_scenes_that_were_judged_for_the_stack_are_loaded_without_a_request(
+    twin_folder, twin, glacier
+):
+    grid, ice, stable = twin["grid"], twin["masks"].glacier.values, twin["masks"].stable.values
+    with StacServer(twin_folder) as server:
+        source = make_source(server)
+        items = find_items(source, glacier, [2020, 2021])
+        table = judge_scenes(
+            items, source, glacier, grid, ice, stable, for_stack=True, max_scenes=2
+        )
+        server.requested.clear()
+        load_stack(items, table, source, grid, near=ice).compute()
+        load_cube(items, table, source, grid, near=ice).compute()
+        assert server.requested == []
+
+
+def test_pixels_far_from_the_wanted_ones_are_not_downloaded(twin_folder, twin, twin_cube, glacier):
+    grid = twin["grid"].pad(1500, 0)
+    near = np.zeros(grid.shape, bool)
+    near[:, :10] = True
+    scene = twin["table"].query("verdict == 'use'")[:1]
+    with StacServer(twin_folder) as server:
+        source = make_source(server)
+        items = find_items(source, glacier, [2020])
+        assert load_cube(items, scene, source, grid, near=near).reflectance.isnull().all()
+        near[:, 1500:-1500] = True
+        close = load_cube(items, scene, source, grid, near=near).reflectance[0, :, 1500:-1500]
+        np.testing.assert_array_equal(close, twin_cube.reflectance[0])
+
+
+@pytest.mark.parametrize("load", [load_cube, load_stack])
+def test_a_table_without_a_usable_scene_is_refused(twin, load):
+    table = twin["table"].assign(verdict="drop", offset=np.nan)
+    with pytest.raises(SceneError, match="no scene is usable"):
+        load(twin["items"], table, twin["source"], twin["grid"])

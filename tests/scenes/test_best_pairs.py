@@ -4,6 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+from gdiv.base.errors import SceneError
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.scenes.best_pairs import admit_best, choose_best_sets
 
@@ -66,6 +67,15 @@ def test_scenes_of_two_orbits_are_paired_if_there_are_no_others():
 
 
 def test_one_date_is_refused_with_the_cure():
-    table = admit_best(make_table(("2019-08-01", 108, 1)), GLACIER)
+    table = make_table(("2019-08-01", 108, 1))
     with pytest.raises(ValueError, match="choose other years"):
         choose_best_sets(table, GLACIER)
+
+
+def test_fewer_than_two_readable_scenes_are_refused_with_the_reason_for_each():
+    table = make_table(("2019-08-01", 108, 1), ("2020-08-01", 108, 0))
+    table.loc[1, ["offset", "reason"]] = np.nan, "could not be read"
+    with pytest.raises(SceneError, match="2020: 0 usable; 2020-08-01: could not be read"):
+        admit_best(table, GLACIER)
+    with pytest.raises(SceneError, match="2019: 0 usable"):
+        admit_best(table[1:], GLACIER)

@@ -26,7 +26,7 @@ from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.clearest import judge_appearance, require_enough, sample_glacier
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
-from gdiv.study.opening import resolve_source
+from gdiv.scenes.sources import resolve_source
 
 SIDE = 96
 #: Snow-covered fraction of each synthetic scene.

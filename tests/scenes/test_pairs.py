@@ -3,7 +3,6 @@
 import numpy as np
 import pandas as pd
 import pytest
-import xarray as xr
 
 from gdiv.catalog import Pairing, load_catalog
 from gdiv.scenes import pairs
@@ -111,17 +110,6 @@ def test_pair_tables_are_combined_with_the_names_of_their_sets():
     assert table.index.tolist() == [0, 1, 2]
 
 
-def test_the_images_of_a_pair_are_read_by_their_ids():
-    cube = xr.Dataset(
-        {"reflectance": (("scene", "y", "x"), np.arange(12.0).reshape(3, 2, 2))},
-        coords={"scene": ["a", "b", "c"]},
-    )
-    pair = pd.DataFrame({"reference": ["c"], "secondary": ["a"]}).iloc[0]
-    reference, secondary = pairs.read_pair(cube, pair)
-    assert reference[0, 0] == 8
-    assert secondary[0, 0] == 0
-
-
 @pytest.mark.parametrize(
     ("baselines", "mixed"),
     [
@@ -140,8 +128,6 @@ def test_pairs_of_two_terrain_models_are_marked(baselines, mixed, glacier):
     scenes = draw_clear_scenes({2020: 1, 2021: 1}, 0).assign(date=dates, baseline=baselines)
     table = pairs.choose_pairs(scenes, glacier, [2020, 2021])
     assert table.mixed_terrain.tolist() == [mixed]
-    note = pairs.terrain_note(table)
-    assert ("1 of 1 pairs" in note and "earth-search-c1" in note) if mixed else note == ""
 
 
 def test_too_many_pairs_are_refused_before_they_are_listed(glacier):

@@ -5,10 +5,11 @@ from datetime import date
 import numpy as np
 import rasterio
 from scipy import ndimage
+from texture_pairs import sample_at
 
 from gdiv.catalog import load_catalog
 from gdiv.pixels.contrast import local_contrast
-from gdiv.pixels.sampling import pixel_grid, sample_at
+from gdiv.pixels.sampling import pixel_grid
 from gdiv.scenes.grid import box_polygon, study_grid
 from gdiv.twin.acquisitions import Acquisition
 from gdiv.twin.rendering import render_acquisitions

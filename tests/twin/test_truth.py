@@ -1,14 +1,13 @@
 """Truth of the twin: exact motion, consistent with the scenes."""
 
 import numpy as np
-import pytest
 import xarray as xr
 from scipy import ndimage
 from twin_scenes import choose_clear_pair, read_asset, true_displacement
 
 from gdiv.checks.twin_scores import true_mosaic
 from gdiv.pixels.contrast import local_contrast
-from gdiv.twin.truth import read_truth, true_velocity, with_true_motion
+from gdiv.twin.truth import read_truth, true_velocity
 
 
 def test_true_displacement_aligns_the_scenes_of_a_pair(twin_folder, items, truth, twin):
@@ -41,18 +40,3 @@ def test_true_velocity_over_a_short_time_equals_the_velocity(truth):
     assert np.abs(year.vx - truth.vx).max() > np.abs(brief.vx - truth.vx).max()
     of_short_pairs = true_mosaic(xr.Dataset(attrs={"longest_years": 0.01}), truth)
     assert of_short_pairs.equals(brief)
-
-
-def test_each_pair_gets_the_true_motion_of_its_own_dates(truth):
-    starts = np.array(["2020-08-01", "2020-08-01"], "datetime64[ns]")
-    ends = np.array(["2020-08-01", "2021-08-01"], "datetime64[ns]")
-    dates = {"reference_date": ("pair", starts), "secondary_date": ("pair", ends)}
-    pairs = truth[["vx", "vy"]].rename(vx="u", vy="v").expand_dims(pair=2).assign_coords(dates)
-    motion = with_true_motion(truth, pairs)
-    annual = true_velocity(truth, 365 / 365.25, ("2020-08-01", "2021-08-01"))
-    assert np.abs(motion.u[0]).max() == 0
-    assert motion.u[1].values == pytest.approx(annual.vx.values / truth.spacing, rel=0.01, abs=0.01)
-    assert motion.v[1].values == pytest.approx(
-        -annual.vy.values / truth.spacing, rel=0.01, abs=0.01
-    )
-    assert with_true_motion(None, pairs) is None
