@@ -11,7 +11,6 @@ import geopandas as gpd
 import pytest
 import shapely
 import yaml
-from gdiv.study.runner.run import check_parameters, notebooks
 
 from gdiv.base.errors import StudyError
 from gdiv.catalog import CATALOG_FILE, CatalogError, _validate
@@ -19,6 +18,7 @@ from gdiv.checks.stake_files import read_stakes
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import list_scenes
 from gdiv.scenes.outlines import read_outline
+from gdiv.study.parameters import check_parameter
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 
@@ -84,15 +84,15 @@ def test_every_mutation_of_the_catalog_is_valid_or_gives_one_error():
     assert refused > 100
 
 
-@pytest.mark.parametrize("name", ["steps", "pair", "packed", "profile", "nonsense", ""])
+@pytest.mark.parametrize("name", ["steps", "joint_steps", "pair", "packed", "seeds", "split"])
 def test_every_mutation_of_a_parameter_is_converted_or_gives_one_error(name):
     for value in ("", "x", "-1", "1e99", "nan", "true", True, "[]", "../..", "é", "1" * 50):
         try:
-            checked = check_parameters({name: value}, notebooks())
+            checked = check_parameter(name, value)
         except StudyError as error:
             assert name in str(error)
         else:
-            assert set(checked) == {name}
+            assert checked is None if value == "" else isinstance(checked, int)
 
 
 SHAPES = {

@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
+import pyproj
 import pytest
 import safetensors.numpy
 import xarray as xr
@@ -21,8 +22,9 @@ from two_layers import MIDDLE, make_cube
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import hash_file
+from gdiv.base.safe_writing import write_json
 from gdiv.command import main
-from gdiv.study import story
+from gdiv.study.upkeep import check_study, clean_study
 
 pytestmark = [pytest.mark.slow, pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
 
@@ -172,18 +174,15 @@ def test_catalogs_open_with_all_their_entries(release, unpack, monkeypatch):
 
 
 @pytest.mark.parametrize("release", STUDIES)
-def test_a_check_finds_no_fault_but_the_files_that_the_archive_leaves_out(release, unpack, capsys):
-    status = main(["check", str(unpack(release) / STUDIES[release].folder)])
-    printed = capsys.readouterr()
-    faults = printed.err.splitlines()[1:]
-    assert faults if status else "are undamaged" in printed.out
-    assert [fault for fault in faults if "it is missing" not in fault] == []
+def test_a_check_finds_no_fault_but_the_files_that_the_archive_leaves_out(release, unpack):
+    faults = set(check_study(unpack(release) / STUDIES[release].folder).values())
+    assert "" in faults and faults <= {"", "it is missing"}
 
 
 @pytest.mark.parametrize("release", WITH_NOTEBOOKS)
 def test_no_notebook_takes_a_result_for_fresh(release, unpack, monkeypatch):
-    study = story.begin_notebook("03", describe_study(unpack(release), release, monkeypatch))
-    with pytest.raises(StudyError, match="the release of gdiv changed; run notebook 0[12] again"):
+    study = gdiv.open_study(**describe_study(unpack(release), release, monkeypatch), notebook="03")
+    with pytest.raises(StudyError, match="of an earlier release.*run the notebooks from 01"):
         study.open("pairs")
 
 
@@ -195,6 +194,49 @@ def test_a_run_repeats_every_notebook_and_loses_no_result(release, unpack, tmp_p
     assert tiny.run() == list(NUMBERS)
     assert list_lost(before, tiny.folder) == []
     assert tiny.run() == []
+    (place,) = tiny.folder.glob("replaced/*")
+    with tiny.catalog():
+        kept = gdiv.open_study(**tiny.common | {"workspace": place})
+    assert_same_numbers(kept.open("pairs"), place / "data" / "pairs.csv")
+
+
+@pytest.mark.parametrize("release", WITH_NOTEBOOKS)
+def test_cleaning_leaves_the_results_that_are_no_longer_made(release, unpack, tmp_path):
+    folder = shutil.copytree(unpack(release) / STUDIES[release].folder, tmp_path / "run")
+    retired = set(folder.glob("data/mosaic-*"))
+    left = clean_study(folder)
+    assert set(folder.glob("data/mosaic-*")) == retired
+    assert not [name for name in left if name.startswith(("run.", "data/pairs.", "data/cube."))]
+
+
+def store_as_format_0(folder, name, variables, crs=32632, coords=None, **attributes):
+    """Write a dataset as release 0.1.0 did, and open its study."""
+    grid = {"y": 5086000 - 10.0 * np.arange(64), "x": 340000 + 10.0 * np.arange(64)}
+    mapping = {"mapping": ((), 0, pyproj.CRS(crs).to_cf())}
+    dataset = xr.Dataset(variables | mapping, grid | (coords or {}), attributes)
+    dataset.to_zarr(folder / "data" / f"{name}.zarr", consolidated=False, zarr_format=3)
+    write_json(folder / "run.json", {"01": {"outputs": [f"data/{name}.zarr"]}})
+    return gdiv.open_study("mer-de-glace", "smoke", workspace=folder)
+
+
+def test_a_displacement_of_format_0_gets_its_scenes_and_errors(tmp_path):
+    layers = {name: (("pair", "y", "x"), np.ones((1, 64, 64))) for name in ("u", "v", "quality")}
+    layers |= {"nmad_x": ("pair", [0.1]), "nmad_y": ("pair", [0.2])}
+    ids = {"reference_ids": ["a"], "secondary_ids": ["b"]}
+    study = store_as_format_0(tmp_path, "labels", layers, coords={"pair": [0]}, **ids)
+    opened = study.open("labels")
+    assert (opened.reference.item(), opened.secondary.item()) == ("a", "b")
+    assert (opened.sigma_u == 0.1).all() and (opened.sigma_v == 0.2).all()
+
+
+def test_results_keep_their_projection_if_that_of_the_catalog_has_changed(tmp_path):
+    local = pyproj.CRS("+proj=tmerc +lon_0=7.6 +k=0.9996 +datum=WGS84")
+    study = store_as_format_0(tmp_path, "masks", {"glacier": (("y", "x"), np.eye(64) > 0)}, local)
+    assert pyproj.CRS(study.glacier.crs) == local
+    saved = study.save("mine", study.open("masks")[["glacier"]])
+    assert pyproj.CRS(saved.spatial_ref.crs_wkt) == local
+    study.results.set_aside(["run.json"])  # as notebook 01 does
+    assert gdiv.open_study("mer-de-glace", "smoke", workspace=tmp_path).glacier.crs == 32632
 
 
 @pytest.mark.parametrize("release", ["da35f126", "8ab3afa0"])

@@ -186,13 +186,18 @@ class TinyStudy:
 
     def run(self, only="", parameters=None, **options):
         """Call `gdiv.run_study` without kernels, and return the numbers that it has executed."""
+        from papermill import PapermillExecutionError  # the core of gdiv lacks it
+
         executed = []
 
         def execute(source, copy, parameters, resources, **_):
             executed.append(Path(source).name[:2])
             Path(copy).write_text(Path(source).read_text())
-            with chdir(resources["metadata"]["path"]):
-                execute_cells(Path(source), parameters)
+            try:
+                with chdir(resources["metadata"]["path"]):
+                    execute_cells(Path(source), parameters)
+            except Exception as error:
+                raise PapermillExecutionError(0, 0, "", type(error).__name__, error, []) from error
 
         with mock.patch("papermill.execute_notebook", execute):
             self.run_in_kernels(only=only, parameters=parameters, **options)

@@ -46,6 +46,8 @@ FOREIGN = re.compile(
     r"(\.aux\.xml|\.DS_Store|Thumbs\.db|desktop\.ini|\.directory)$|(^|/)\.(_|ipynb_checkpoints/)",
     re.I,
 )
+#: Keys of the checksum of an object on S3, and at Google and Azure.
+CHECKSUMS = ("ETag", "crc32c", "etag")
 #: Number of files, their bytes, and hashes. Stored folders hold these lists, in this form.
 Measure: TypeAlias = list[Any]
 
@@ -77,8 +79,14 @@ def measure(path: Location, is_thorough: bool = False) -> Measure:
     if isinstance(path, Path):
         return [len(sizes), sum(sizes.values()), metadata, hash_some(list(sizes))]
     objects = path.fs.find(path.path, detail=True)
-    checksums = [objects[name].get("ETag") for name in sorted(objects)]
+    checksums = [_read_checksum(path, name, objects[name]) for name in sorted(objects)]
     return [len(sizes), sum(sizes.values()), metadata, hash_values(checksums)]
+
+
+def _read_checksum(store: Any, name: str, facts: dict[str, Any]) -> str:
+    """Take the checksum that the server states for an object, or else read the object."""
+    stated = next(filter(None, map(facts.get, CHECKSUMS)), None)
+    return str(stated) if stated else hash_parts(store.fs.cat_file(name))
 
 
 def _is_own(folder: Location, name: str) -> bool:

@@ -9,10 +9,13 @@ from typing import Any
 
 import numpy as np
 import pandas as pd
+import pyproj
 import xarray as xr
 
+from gdiv.base.files import ZARR_ROOT, read_record
 from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.hashes import Measure
+from gdiv.catalog import Glacier
 from gdiv.jobs.output_folder import read_sealed
 from gdiv.maps.products import speed
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING
@@ -36,6 +39,17 @@ def list_earlier(folder: Path) -> dict[str, Measure]:
 
 def _is_below(folder: Path, name: str) -> bool:
     return folder.resolve() in (folder / name).resolve().parents
+
+
+def with_stored_crs(glacier: Glacier, folder: Path) -> Glacier:
+    """Give a glacier the projection of an earlier release's results, if the catalog's differs."""
+    for mapping in (GRID_MAPPING, ITSLIVE_MAPPING) if (folder / RUN).exists() else ():
+        metadata = read_record(folder / "data" / "masks.zarr" / mapping / ZARR_ROOT)
+        wkt = metadata.get("attributes", {}).get("crs_wkt")
+        if wkt and pyproj.CRS(wkt) != pyproj.CRS(glacier.crs):
+            epsg = pyproj.CRS(wkt).to_epsg()
+            return glacier.model_copy(update={"epsg": epsg, "wkt": None if epsg else wkt})
+    return glacier
 
 
 def migrate(name: str, value: Any) -> Any:

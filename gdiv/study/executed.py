@@ -19,7 +19,7 @@ PAGE_LINK = re.compile(
 #: Row of a stored notebook that links to its published copy, whose outputs are of another run.
 PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
 #: Line of a parameter with its type, its default and its comment.
-DECLARATION = re.compile(r"(?P<start>(?P<name>\w+): \w+ = ).*?(?P<comment>(  # .*)?)")
+DECLARATION = re.compile(r"(?P<start>(?P<name>\w+): (?P<kind>\w+) = ).*?(?P<comment>(  # .*)?)")
 #: Key in the metadata of an output that holds a page. Replacing text that resembles a path or a URL
 #: would damage its scripts and encoded data.
 EMBEDDED_PAGE = "gdiv_embedded_page"
@@ -41,6 +41,8 @@ def prepare_copy(path: Path, folder: Path) -> None:
         for output in cell.get("outputs", []):
             if EMBEDDED_PAGE not in output.get("metadata", {}):
                 output.update(_scrub(output, labels))
+    for key in ("input_path", "output_path"):
+        notebook["metadata"].get("papermill", {}).pop(key, None)
     notebook["metadata"] = _scrub(notebook["metadata"], labels)
     try:
         write_json(path, notebook)

@@ -3,7 +3,9 @@
 The folder of the run keeps that description, and in ``scenes`` the outlines of the inventory.
 """
 
+import os
 import re
+from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime
 from difflib import get_close_matches
@@ -72,6 +74,11 @@ def is_same_glacier(glacier: str, description: dict[str, Any]) -> bool:
     return bool(before) and are_spelt_alike(glacier, before)
 
 
+def has_changed(glacier: str, description: dict[str, Any]) -> bool:
+    """Check whether a glacier is given as a file whose content is new; a lost file is not."""
+    return _hash(glacier) not in ("", description.get("request", {}).get("outline"))
+
+
 def _hash(glacier: str) -> str:
     """Hash a glacier that is given as a file; empty for a name, or if the file is not found."""
     return hash_with_parts(Path(glacier)) if Path(glacier).suffix else ""
@@ -111,7 +118,8 @@ def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None
     # 1. The scenes must also cover the user's outline, as after an advance of the ice.
     plan = plan_by_name(request, profile)
     outline = ice = plan.glacier.outline
-    places = [folder.path, *([folder.path / BESIDE] if is_same else [])]
+    is_other = bool(before) and not is_same
+    places = [folder.path] if is_other else [folder.path, folder.path / BESIDE]
     while len(beyond := _find_ice_beyond(places, before, _surround(ice))):
         ice = pd.concat([ice, beyond], ignore_index=True)
     if ice is not outline:
@@ -119,9 +127,9 @@ def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None
         plan = plan_by_name(request, profile, replace(plan.glacier, outline=ice))
 
     # 2. Her edits of the outlines stay in use, unless she has given another file.
-    if not is_same:
+    if is_other:
         folder.set_aside([BESIDE])
-    is_new_file = is_same and _hash(request.glacier) not in ("", before["request"].get("outline"))
+    is_new_file = is_same and has_changed(request.glacier, before)
     written = dict(before.get("written", {})) if is_same else {}
     (folder.path / BESIDE).mkdir(parents=True, exist_ok=True)
     for name, shapes in {OUTLINE: outline, UNSTABLE_FILE: plan.glacier.neighbours}.items():
@@ -129,8 +137,11 @@ def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None
         is_edited = file.exists() and hash_file(file) != written.get(name)
         if is_edited and not is_new_file:
             print(f"your {BESIDE}/{name} stays in use")
-        elif len(shapes):
-            folder.set_aside([f"{BESIDE}/{name}"] if is_edited else [])
+            continue
+        folder.set_aside([f"{BESIDE}/{name}"] if is_edited else [])
+        if shapes.empty:
+            file.unlink(missing_ok=True)
+        else:
             write_shapes(shapes[["geometry"]], file, driver="GeoJSON")
             written[name] = hash_file(file)
 
@@ -148,7 +159,8 @@ def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None
         "covered": shapely.to_wkt(_surround(ice), rounding_precision=-1),
         "written": written,
     }
-    folder.set_aside([DESCRIPTION])
+    if before and not folder.replaced.overwrite:
+        folder.describe_place()
     write_json(folder.path / DESCRIPTION, description)
 
 
@@ -161,8 +173,7 @@ def _is_current(request: Request, description: dict[str, Any], folder: Path) -> 
     return (
         from_folder(request.source, folder) == before["source"]
         and all(_span(getattr(request, n)) == _span(before[n]) for n in ("years", "season"))
-        # A copy of the notebook in another folder does not find a relative file.
-        and _hash(request.glacier) in ("", before["outline"])
+        and not has_changed(request.glacier, description)
         and _find_ice_beyond([folder, folder / BESIDE], description, covered).empty
     )
 
@@ -175,18 +186,19 @@ def _span(text: str) -> object:
 
 def from_folder(source: str, folder: Path) -> str:
     """Write a source as it is seen from a folder, so that both can be moved together."""
-    key, location = split_source(source)
-    if "://" in location or not Path(location).suffix:
-        return source
-    return f"{key}@" * bool(key) + relative(location, folder)
+    return _change_path(source, lambda path: relative(path, folder))
 
 
 def to_folder(source: str, folder: Path) -> str:
-    """Undo `from_folder`."""
+    """Undo `from_folder`; symbolic links are kept."""
+    return _change_path(source, lambda path: os.path.normpath(folder / path))
+
+
+def _change_path(source: str, change: Callable[[str], str]) -> str:
     key, location = split_source(source)
     if "://" in location or not Path(location).suffix:
         return source
-    return f"{key}@" * bool(key) + str((folder / location).resolve())
+    return f"{key}@" * bool(key) + change(location)
 
 
 def _name_source(plan: "GlacierPlan") -> str:

@@ -3,17 +3,20 @@
 import os
 import re
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from tqdm import tqdm
 
 from gdiv.base.cluster import connect
-from gdiv.base.errors import StudyError, not_writable
+from gdiv.base.errors import StudyError, not_writable, redacted
 from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import hash_parts, read_record, relative
+from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.base.home import expand_home, expanding_home
-from gdiv.base.installation import shipped_path
+from gdiv.base.installation import OWN_CATALOG, shipped_path
 from gdiv.base.safe_writing import write_json
 from gdiv.catalog import CatalogError, Glacier, Source, load_catalog, own_catalog
 from gdiv.jobs.replaced import Replaced
@@ -80,10 +83,13 @@ def open_study(
     'synthetic valley glacier'
     """
     glacier, source = read_glacier(glacier), join_words(source)
-    chosen = load_catalog().pick("profiles", profile)
     folder = choose_folder(glacier, profile, source, workspace, notebook)
+    chosen = load_catalog().pick("profiles", profile)
+    _check_format(folder)
     site = find_site(glacier, source, folder)
     is_named = glacier not in load_catalog().glaciers
+    if notebook and is_named and naming.has_changed(glacier, read_record(folder / DESCRIPTION)):
+        raise StudyError(f"the outline {glacier} has changed; run notebook 01 again")
     connect()
     study = Study(site, naming.shorten_profile(chosen) if is_named else chosen, profile, notebook)
     study.max_scenes = naming.SCENES if is_named else None
@@ -123,9 +129,8 @@ def begin_study(
     """
     request = naming.Request(read_glacier(glacier), *map(join_words, (source, years, season)))
     folder = choose_folder(request.glacier, profile, request.source, workspace, FIRST)
-    prepare_folder(folder)
-    runner = read_runner()
-    with locking(folder):
+    runner = read_runner(folder)
+    with holding(folder):
         settle(request, profile, Folder(Replaced(folder, runner.overwrite, runner.place)))
     study = open_study(request.glacier, profile, request.source, folder, FIRST)
     if study.site.is_twin:
@@ -147,6 +152,7 @@ def read_glacier(glacier: Any) -> str:
 def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
     """Make a locked folder that of a request, after checking that its study can begin."""
     chosen = load_catalog().pick("profiles", profile)
+    _check_format(folder.path)
     if request.glacier not in load_catalog().glaciers:
         naming.describe_by_name(request, chosen, folder)
     elif request.years or request.season:
@@ -164,6 +170,7 @@ def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
         print(f"the results of an earlier release are kept in {folder.replaced.place}")
     catalog = own_catalog()
     arguments = {
+        FORMAT_KEY: FORMAT,
         "glacier": Path(request.glacier).name,
         "profile": profile,
         "source": naming.from_folder(request.source, folder.path),
@@ -173,11 +180,16 @@ def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
     return site
 
 
+def _check_format(folder: Path) -> None:
+    for name in (ARGUMENTS, earlier.RUN):
+        check_format(read_record(folder / name).get(FORMAT_KEY), folder)
+
+
 def find_site(glacier: str, source: str, folder: Path) -> Site:
     """Resolve a key of the catalog, or read the description of another glacier from its folder."""
-    catalog = load_catalog()
+    catalog, source = load_catalog(), naming.to_folder(source, Path.cwd())
     if glacier in catalog.glaciers:
-        entry = catalog.glaciers[glacier]
+        entry = earlier.with_stored_crs(catalog.glaciers[glacier], folder)
         archive = resolve_source(source or default_source(entry))
         if archive.kind == "twin":
             _check_twin(glacier, entry)
@@ -247,10 +259,15 @@ def choose_folder(
     if not workspace:
         here = Path.cwd()
         is_shipped = notebook and here == shipped_path("notebooks")  # it joins `make study`
-        return (here.parent if is_shipped else here) / "runs" / name_run(glacier, profile, source)
-    folder = Path(workspace).resolve()
+        runs = (here.parent if is_shipped else here) / "runs"
+        return (runs / name_run(glacier, profile, source)).resolve()
+    folder = Path(join_words(workspace)).resolve()
     if notebook and str(workspace) == OWN_RUN and RUNNER not in os.environ:
-        owner = read_record(folder / ARGUMENTS).get("glacier", glacier)
+        arguments = read_record(folder / ARGUMENTS)
+        catalog = folder / arguments.get("catalog", "")
+        if catalog.is_file() and not own_catalog():  # JupyterLab has no option --catalog
+            os.environ[OWN_CATALOG] = str(catalog)
+        owner = arguments.get("glacier", glacier)
         is_named = glacier not in load_catalog().glaciers
         is_alike = is_named and naming.is_same_glacier(glacier, read_record(folder / DESCRIPTION))
         if owner != glacier and not is_alike:
@@ -265,7 +282,7 @@ def name_run(glacier: str, profile: str, source: str) -> str:
     if not location:
         label = ""
     elif "//" in location:
-        label = "-" + location.split("/")[2]
+        label = "-" + redacted(location).split("/")[2]
     elif Path(location).suffix:
         label = "-" + Path(location).resolve().parent.name
     else:
@@ -279,13 +296,15 @@ def name_run(glacier: str, profile: str, source: str) -> str:
     return f"{glacier}-{profile}{label}"
 
 
-def prepare_folder(folder: Path) -> None:
-    """Create the folder of a run, and check that files can be written to it."""
+@contextmanager
+def holding(folder: Path) -> Iterator[None]:
+    """Create the folder of a run and lock it; a refused request leaves no empty one."""
     if "{" in str(folder) or "}" in str(folder):  # papermill interprets braces as parameters
         raise StudyError(
             f"the workspace {folder} has a brace in its path; choose another: --workspace DIR"
         )
     try:
+        is_new = not folder.exists()
         folder.mkdir(parents=True, exist_ok=True)
         probe = folder / f".writable-{os.getpid()}"
         probe.touch()
@@ -296,3 +315,10 @@ def prepare_folder(folder: Path) -> None:
         ) from None
     except OSError as error:
         raise not_writable(folder, error) from None
+    try:
+        with locking(folder):
+            yield
+    finally:
+        with suppress(OSError):  # it has files
+            if is_new:
+                folder.rmdir()

@@ -18,16 +18,18 @@ OTHERS: dict[str, Any] = {
     "pair": NonNegativeInt,
     "seeds": Annotated[int, Field(ge=2)],
 }
+#: Annotations of a user's own parameters to which text is converted.
+DECLARED = {"bool": bool, "int": int, "float": float}
 
 
-def check_parameter(name: str, given: Any) -> Any:
-    """Convert the value of a parameter; None if it is empty. That of an unknown name stays."""
+def check_parameter(name: str, given: Any, declared: str = "") -> Any:
+    """Convert the value of a parameter; None if it is empty. A user's has its `declared` type."""
     if given is None and name == "filter":  # papermill reads the word None as Python's
         return "none"
     if given is None or given == "":
         return None
     field = (Profile.model_fields | Chain.model_fields).get(RENAMED.get(name, name))
-    kind = OTHERS.get(name, field.rebuild_annotation() if field else Any)
+    kind = OTHERS.get(name, field.rebuild_annotation() if field else DECLARED.get(declared, Any))
     try:
         return TypeAdapter(kind).validate_python(given)
     except ValidationError as error:
@@ -45,7 +47,7 @@ def change_chain(chain: Chain, given: Mapping[str, Any]) -> Chain:
 def change_profile(profile: Profile, given: Mapping[str, Any]) -> Profile:
     """Put those of some parameters into a profile that are its own, or of its chain."""
     steps = {name: value for name, value in given.items() if name in Chain.model_fields}
-    changes = {"chain": change_chain(profile.chain, steps)}
+    changes = {"chain": change_chain(profile.chain, steps), "joint_steps": profile.steps_of_joint}
     for name, value in given.items():
         key, checked = RENAMED.get(name, name), check_parameter(name, value)
         if key in Profile.model_fields and checked is not None:

@@ -9,6 +9,7 @@ The hashes are of contents, never of parameters: a reader who edits a cell chang
 import shutil
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Any, TypeAlias
 
@@ -19,8 +20,8 @@ from gdiv.base.safe_writing import publish, remove, write_json
 from gdiv.jobs.replaced import Replaced
 from gdiv.study.storage import STORAGE, is_dataset, open_storage
 
-#: ``by``, the number of the notebook; ``code``, the hash of its cells; the hashes of the
-#: ``results`` and of the other ``inputs`` that it had read; and the result's own ``hash``.
+#: ``by``, the number of the notebook; the hashes of the ``results`` and of the other ``inputs``
+#: that it had read; its own ``hash``; and from ``gdiv run`` its ``code`` and ``execution``.
 Record: TypeAlias = dict[str, Any]
 #: Folders of the records, and of the files that are being written.
 RECORDS, UNFINISHED = "records", "unfinished"
@@ -28,6 +29,8 @@ RECORDS, UNFINISHED = "records", "unfinished"
 PAGE, CLAIMS = ANSWERS = "index.html", "claims.json"
 #: File that describes a glacier outside the catalog.
 DESCRIPTION = "glacier.json"
+#: End of a recorded hash, which no content has, if the result cannot be read.
+DAMAGED = "damaged"
 
 
 class Folder:
@@ -40,6 +43,8 @@ class Folder:
     def __init__(self, replaced: Replaced, hash_input: Callable[[str], str] | None = None) -> None:
         self.path = replaced.folder
         self.replaced = replaced
+        #: Identifier of the execution of a notebook by ``gdiv run``, with which results are noted.
+        self.execution = ""
         self._hash_input = hash_input
 
     def locate(self, name: str) -> Location:
@@ -62,39 +67,50 @@ class Folder:
     def _record_file(self, name: str) -> Path:
         return self.path / RECORDS / f"{name}.json"
 
-    def find_fault(self, name: str, known: dict[str, str] | None = None) -> str:
-        """Say why a result is not fresh, and which notebook is the first to repeat.
+    def find_fault(self, name: str) -> str:
+        """Say why a result is not fresh, and which notebook is the first to repeat."""
+        return self.find_faults([name])[name]
 
-        `known` collects the answers, so that each result is checked once.
-        """
-        known = {} if known is None else known
-        if name not in known:
-            known[name] = ""  # a reader may have made two results of each other
-            known[name] = self._apply_rule(name, known)
-        return known[name]
+    def find_faults(self, names: Iterable[str]) -> dict[str, str]:
+        """Apply the rule to some results; each result and each input is hashed once."""
+        faults: dict[str, str] = {}
+        hash_input = cache(self._hash_input) if self._hash_input else None
 
-    def _apply_rule(self, name: str, known: dict[str, str]) -> str:
-        record = self.record(name)
-        if not record:
-            return f"{name} is of an earlier release, or unfinished; run the notebooks from 01"
-        advice = f"run notebook {record['by']} again" if record["by"] else "save it again"
+        def check(name: str) -> str:
+            if name not in faults:
+                faults[name] = ""  # a reader may have made two results of each other
+                faults[name] = apply_rule(name, self.record(name))
+            return faults[name]
 
-        # 1. An earlier result that is stale comes first.
-        for earlier in record["results"]:
-            if self.record(earlier) and (fault := self.find_fault(earlier, known)):
-                return fault
+        def apply_rule(name: str, record: Record) -> str:
+            if not record:
+                return (
+                    f"{name} is unfinished, of an earlier release, or was not stored by "
+                    "study.save; run the notebooks from 01"
+                )
+            advice = f"run notebook {record['by']} again" if record["by"] else "save it again"
 
-        # 2. Everything that the notebook had read must be as it was.
-        for earlier, then in record["results"].items():
-            if self.record(earlier).get("hash") != then:
-                return f"{name} is out of date, because {earlier} has changed; {advice}"
-        for kind, then in record["inputs"].items():
-            if self._hash_input and self._hash_input(kind) != then:
-                return f"{name} is out of date, because its input {kind!r} has changed; {advice}"
+            # 1. An earlier result that is stale comes first.
+            hashes = {earlier: self.record(earlier).get("hash") for earlier in record["results"]}
+            for earlier, now in hashes.items():
+                if now and (fault := check(earlier)):
+                    return fault
 
-        # 3. So must the result itself.
-        damage = self.find_damage(name)
-        return f"{name} is damaged or edited: {damage}; {advice}" if damage else ""
+            # 2. Everything that the notebook had read must be as it was.
+            for earlier, now in hashes.items():
+                if now != record["results"][earlier]:
+                    return f"{name} is out of date, because {earlier} has changed; {advice}"
+            for kind, then in record["inputs"].items():
+                if hash_input and hash_input(kind) != then:
+                    return (
+                        f"{name} is out of date, because the input {kind!r} has changed; {advice}"
+                    )
+
+            # 3. So must the result itself.
+            damage = self.find_damage(name)
+            return f"{name} is damaged or edited: {damage}; {advice}" if damage else ""
+
+        return {name: check(name) for name in names}
 
     def find_damage(self, name: str, is_thorough: bool = False) -> str:
         """Say how a result differs from its record."""
@@ -118,47 +134,61 @@ class Folder:
         The draft of a block that fails stays, so that the next call can `resume` it.
         """
         target = self.locate(name)
-        draft = self.path / UNFINISHED / name
+        # The draft of a notebook is as deep in the folder as its target, so it can be run too.
+        draft: Location = self.path / UNFINISHED / Path(name).name
+        (self.path / UNFINISHED).mkdir(parents=True, exist_ok=True)
         if target != self.path / name:
-            draft = target.with_suffix(".part")  # type: ignore[assignment]
-        else:
-            draft.parent.mkdir(parents=True, exist_ok=True)
+            draft = target.with_suffix(".part")
         if not resume:
-            remove(draft)
+            self.discard(f"{UNFINISHED}/{Path(name).name}")
         yield draft
 
-        if measure(draft) != measure(target):
+        if DAMAGED in self.record(name).get("hash", []) or measure(draft) != measure(target):
             self.set_aside([name])
             if isinstance(target, Path):
                 target.parent.mkdir(parents=True, exist_ok=True)
             publish(draft, target)
-        remove(draft)
         self.note(name, record)
-        remove_empty_folders(self.path / UNFINISHED)
+        remove(draft)
+        with suppress(OSError):  # it has other drafts
+            (self.path / UNFINISHED).rmdir()
 
     def note(self, name: str, record: Record, is_damaged: bool = False) -> None:
-        """Record a result that is in place; if it `is_damaged`, with a hash that nothing has."""
+        """Record a result that is in place."""
+        own = {"execution": self.execution, "hash": self._measure(name) + [DAMAGED] * is_damaged}
+        self._write_record(name, record | own)
+
+    def _write_record(self, name: str, record: Record) -> None:
         self._record_file(name).parent.mkdir(parents=True, exist_ok=True)
-        own = {FORMAT_KEY: FORMAT, "hash": self._measure(name) + ["damaged"] * is_damaged}
-        write_json(self._record_file(name), record | own)
+        write_json(self._record_file(name), record | {FORMAT_KEY: FORMAT})
+
+    def discard(self, name: str) -> None:
+        """Remove a draft. That of a failed notebook has a record, and is kept if it is edited."""
+        if self.record(name) and self.find_damage(name):
+            self.set_aside([name])
+        remove(self.path / name)
+        self._record_file(name).unlink(missing_ok=True)
 
     def set_aside(self, names: Iterable[str]) -> None:
         """Move files to ``replaced``. Only gdiv's own are removed instead, if that is asked for."""
-        place = self.replaced.place
         for name in names:
+            record = self.record(name)
+            is_taken = Folder(Replaced(self.replaced.place)).locate(name).exists()
+            if record and is_taken:  # by a cell that is repeated
+                self.replaced = Replaced(self.path, self.replaced.overwrite)
             is_discarded = self.replaced.overwrite and not self.find_damage(name)
             replaced = Replaced(self.path, is_discarded, self.replaced.name)
             storage = open_storage(self.path) if is_dataset(name) else None
             if replaced.set_aside([Path(name).name if storage else name], storage):
-                self._describe_place(place)
-                if record := self.record(name):  # for `gdiv clean`; no input can be checked there
-                    kept = Folder(Replaced(place))._record_file(name)
-                    kept.parent.mkdir(parents=True, exist_ok=True)
-                    write_json(kept, record | {"results": {}, "inputs": {}})
+                self.describe_place()
+                if record:  # for `gdiv clean`; no input can be checked there
+                    kept = Folder(Replaced(replaced.place))
+                    kept._write_record(name, record | {"results": {}, "inputs": {}})
             self._record_file(name).unlink(missing_ok=True)
 
-    def _describe_place(self, place: Path) -> None:
-        """Add the files with which the kept results open as a study."""
+    def describe_place(self) -> None:
+        """Give the place of the kept results the files with which it opens as a study."""
+        place = self.replaced.place
         place.mkdir(parents=True, exist_ok=True)
         if (self.path / DESCRIPTION).exists() and not (place / DESCRIPTION).exists():
             shutil.copy2(self.path / DESCRIPTION, place)
@@ -167,11 +197,10 @@ class Folder:
 
     def retire_answers(self) -> None:
         """Set the page and its numbers aside if they are out of date."""
-        known: dict[str, str] = {}
-        self.set_aside(name for name in ANSWERS if self._is_stale_answer(name, known))
-
-    def _is_stale_answer(self, name: str, known: dict[str, str]) -> bool:
-        return bool(self.record(name) and self.find_fault(name, known))
+        for name, fault in self.find_faults(filter(self.record, ANSWERS)).items():
+            if fault:
+                self.set_aside([name])
+                print(f"{name} is out of date, and is withdrawn until its notebook runs again")
 
 
 def remove_empty_folders(root: Path) -> None:

@@ -7,12 +7,13 @@ from pathlib import Path
 from typing import Any
 
 import geopandas as gpd
+import numpy as np
 import pandas as pd
 import xarray as xr
 from tqdm import tqdm
 from zarr.codecs import BloscCodec, Crc32cCodec
 
-from gdiv.base.errors import redacted, requires
+from gdiv.base.errors import StudyError, redacted, requires
 from gdiv.base.escaping import read_csv, write_csv
 from gdiv.base.files import ZARR_ROOT, Location, read_record, relative
 from gdiv.base.formats import FORMAT, FORMAT_KEY
@@ -70,15 +71,33 @@ def read_result(path: Location) -> Any:
 def write_file(value: Any, path: Path, card: dict[str, str]) -> None:
     """Write any result but a dataset. Weights keep the whole `card`, and tables its mark."""
     if path.suffix == ".csv":
-        write_csv(value.assign(**{MARK: card[MARK]} if MARK in card else {}), path)
+        is_labelled = any(name not in (None, *value.columns) for name in value.index.names)
+        table = value.reset_index() if is_labelled else value
+        write_csv(table.assign(**{MARK: card[MARK]} if MARK in card else {}), path)
     elif path.suffix == ".geojson":
         write_shapes(value, path, driver="GeoJSON")
     elif path.suffix == ".json":
-        write_json(path, value)
+        try:
+            write_json(path, value)
+        except TypeError as error:
+            raise StudyError(
+                f"{path.stem} cannot be saved ({error}); convert it to a Dataset or a DataFrame"
+            ) from None
     else:
         from gdiv.raft.weights import save_weights
 
         save_weights(value, path, **card)
+        _sort_header(path)
+
+
+def _sort_header(path: Path) -> None:
+    """Give equal weights equal bytes; safetensors writes their metadata in a random order."""
+    with path.open("r+b") as file:
+        size = int.from_bytes(file.read(8), "little")
+        header = json.loads(file.read(size))
+        text = json.dumps(header, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
+        file.seek(8)
+        file.write(text.encode().ljust(size))
 
 
 def write_dataset(dataset: xr.Dataset, path: Location, journal: Path, attempt: str) -> None:
@@ -91,45 +110,44 @@ def write_dataset(dataset: xr.Dataset, path: Location, journal: Path, attempt: s
     encoding = {name: {"compressors": CODECS} for name in dataset.variables}
     target = zarr_target(path) | _OPTIONS
     axis = next((name for name in ("pair", "scene") if name in dataset.chunks), None)
-    if axis is None:
+    progress = read_record(journal)
+    is_resumed = attempt and progress.get("attempt") == attempt and (path / ZARR_ROOT).exists()
+    if not is_resumed:
+        journal.unlink(missing_ok=True)
         remove(path)
+    if axis is None or not dataset.sizes[axis]:
         with single_blas_thread(), showing_progress(path.stem):
             dataset.to_zarr(**target, encoding=encoding)
         return
 
     # 1. Store all that has no such axis, unless an interrupted call has done so.
     parts = [name for name, array in dataset.items() if axis in array.dims and array.chunks]
-    progress = read_record(journal)
-    is_resumed = attempt and progress.get("attempt") == attempt and (path / ZARR_ROOT).exists()
     if not is_resumed:
-        journal.unlink(missing_ok=True)
-        remove(path)
         template = dataset.assign(dataset.drop_vars(parts).compute().data_vars)
         template.to_zarr(**target, encoding=encoding, compute=False)
 
     # 2. A batch has work for every thread, and is small enough to show progress.
-    lazy, total = (
-        dataset[parts].drop_vars(list(dataset.coords), errors="ignore"),
-        dataset.sizes[axis],
-    )
+    lazy = dataset[parts].drop_vars(list(dataset.coords), errors="ignore")
+    total, done = dataset.sizes[axis], progress["done"] if is_resumed else 0
     batch = max(count_threads(), math.ceil(total * BATCH_BYTES / lazy.nbytes))
-    done = progress["done"] if is_resumed else 0
     with tqdm(desc=path.stem, total=total, initial=done, unit=axis, file=sys.stdout) as bar:
         for first in range(done, total, batch):
-            region = {axis: slice(first, min(first + batch, total))}
+            end = min(first + batch, total)
             with single_blas_thread():
+                region = {axis: slice(first, end)}
                 lazy.isel(region).to_zarr(**target, region=region)
-            journal.parent.mkdir(parents=True, exist_ok=True)
-            write_json(journal, {"attempt": attempt, "done": region[axis].stop})
-            bar.update(region[axis].stop - first)
+            write_json(journal, {"attempt": attempt, "done": end})
+            bar.update(end - first)
             return_freed_memory()
-    journal.unlink()
 
 
 def _arrange(dataset: xr.Dataset) -> xr.Dataset:
     """Give the lazy variables the chunks of the store, and load the coordinates."""
     dataset = dataset.drop_encoding().assign_attrs({FORMAT_KEY: FORMAT})
     dataset = dataset.assign_coords(dataset.coords.to_dataset().compute().coords)
+    for name, text in list(dataset.variables.items()):
+        if text.dtype.kind == "U":  # Zarr 3 has no stable form for text of a fixed length
+            dataset[name] = text.dims, text.values.astype(np.dtypes.StringDType()), text.attrs
     sizes = {"scene": 1, "pair": 1, "band": 1, "y": CHUNK, "x": CHUNK}
     lazy = {
         name: array.variable.chunk({axis: sizes.get(str(axis), -1) for axis in array.dims})

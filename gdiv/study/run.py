@@ -3,18 +3,20 @@
 import json
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
-from gdiv.base.cluster import use_cluster
+from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.errors import StudyError, listed, require_installed
 from gdiv.base.files import read_record, relative
 from gdiv.base.hashes import hash_values
 from gdiv.base.home import expanding_home
 from gdiv.base.installation import OWN_CATALOG, code_hash, environment, shipped_path
 from gdiv.base.parallel import return_freed_memory
-from gdiv.base.safe_writing import locked, write_result
+from gdiv.base.safe_writing import write_result
 from gdiv.catalog import load_catalog, own_catalog
 from gdiv.jobs.replaced import Replaced
 from gdiv.scenes.archive import find_items
@@ -24,16 +26,20 @@ from gdiv.scenes.choose import most_scenes_of
 from gdiv.study import estimates, naming, opening
 from gdiv.study.executed import DECLARATION, adapt_links, trust_notebook
 from gdiv.study.parameters import change_profile, check_parameter, join_words
-from gdiv.study.records import Folder
+from gdiv.study.records import UNFINISHED, Folder, Record, remove_empty_folders
 from gdiv.study.storage import choose_storage
-from gdiv.study.study import FIRST, RUNNER, Runner, Study
+from gdiv.study.study import FIRST, READ, RUNNER, Runner, Study
 
 #: Parameters of every notebook; the command has an option for each.
 COMMON = ("glacier", "profile", "source", "workspace")
 #: Parameter that accepts a long training on the CPU. It changes no result, so it causes no rerun.
 ON_CPU = "train_on_cpu"
-#: Notebook that runs only when it is asked for, and those that train.
-OPTIONAL, TRAINING = "08", ("04", "06")
+#: Notebook that runs only when it is asked for.
+OPTIONAL = "08"
+#: Reason to run a notebook that is up to date.
+ASKED = "it is asked for"
+#: Notebooks that train, with the parameter of their steps.
+TRAINING = {"04": "steps", "06": "joint_steps"}
 
 
 @expanding_home
@@ -97,32 +103,42 @@ def run_study(
     every = list_notebooks(Path(notebooks or shipped_path("notebooks")))
     chosen = _choose(every, only)
     given = _check_parameters((parameters or {}) | ({ON_CPU: True} if train_on_cpu else {}), every)
-    seasons = (join_words(given.get(name)) for name in ("years", "season"))
-    request = naming.Request(opening.read_glacier(glacier), source, *seasons)
-    folder = opening.choose_folder(request.glacier, profile, source, workspace)
+    texts = map(join_words, (source, given.get("years"), given.get("season")))
+    request = naming.Request(opening.read_glacier(glacier), *texts)
+    folder = opening.choose_folder(request.glacier, profile, request.source, workspace)
     load_catalog().pick("profiles", profile)
-    opening.prepare_folder(folder)
+    if any(path.parent.resolve() == folder / "notebooks" for path in every.values()):
+        raise StudyError(
+            f"the executed copies would replace the notebooks in {folder / 'notebooks'}; copy "
+            "these to another folder, or name another one for the run: --workspace DIR"
+        )
 
     catalog = own_catalog()  # with its full path, since kernels start in the run's folder
     with (
-        locked(folder),
+        opening.holding(folder),
         use_cluster(cluster),
         environment(**{OWN_CATALOG: str(catalog) if catalog else None}),
     ):
+        connect()
         replaced = Replaced(folder, overwrite)
         if FIRST in chosen:
             opening.settle(request, profile, Folder(replaced))
-        choose_storage(folder, store)
-        study = opening.open_study(request.glacier, profile, source, folder)
+        study = opening.open_study(request.glacier, profile, request.source, folder)
         study.results.replaced = replaced
+        choose_storage(folder, store)
         print(study, *study.site.describe_files(), sep="\n")
 
-        steps = [_Step(study, path, request, given, bool(only)) for path in chosen.values()]
-        if any(step.number in TRAINING and step.reason for step in steps):
-            _require_patience(study, given)
-        study.results.retire_answers()
-        for step in steps:
-            step.bring_up_to_date()
+        steps = {n: _Step(study, path, request, given, bool(only)) for n, path in every.items()}
+        _require_effect(steps, list(chosen))
+        _require_patience(study, given, [steps[n] for n in TRAINING if n in chosen])
+        try:
+            for number in chosen:
+                steps[number].bring_up_to_date()
+        finally:  # not before, since a repair may make the page fresh again
+            study.results.retire_answers()
+        for draft in [] if only else list(folder.glob(f"{UNFINISHED}/*")):
+            study.results.discard(f"{UNFINISHED}/{draft.name}")
+        remove_empty_folders(folder / UNFINISHED)
         if replaced.place.exists():
             print(f"earlier results are kept in {replaced.place}")
     return folder
@@ -130,7 +146,12 @@ def run_study(
 
 def list_notebooks(folder: Path) -> dict[str, Path]:
     """List the notebooks of a folder by their numbers, in order."""
-    found = {path.name[:2]: path for path in sorted(folder.glob("[0-9][0-9]_*.ipynb"))}
+    found: dict[str, Path] = {}
+    for path in sorted(folder.glob("[0-9][0-9]_*.ipynb")):
+        if (other := found.setdefault(path.name[:2], path)) != path:
+            raise StudyError(f"{other} and {path.name} have the same number; rename one of them")
+        if not _read_cells(path):
+            raise StudyError(f"{path} is no notebook, or has no code; repair it, or rename it")
     if not found:
         raise StudyError(f"{folder} has no numbered notebooks; copy them with: gdiv notebooks DIR")
     return found
@@ -150,27 +171,43 @@ def _read_cells(path: Path, tag: str = "") -> list[str]:
     return ["".join(cell["source"]) for cell in tagged]
 
 
-def _list_parameters(path: Path) -> list[str]:
+def _list_parameters(path: Path) -> dict[str, str]:
+    """List the parameters of a notebook, with their declared types."""
     lines = (line for cell in _read_cells(path, "parameters") for line in cell.splitlines())
-    return [match["name"] for match in map(DECLARATION.fullmatch, lines) if match]
+    return {match["name"]: match["kind"] for match in map(DECLARATION.fullmatch, lines) if match}
 
 
 def _check_parameters(given: Mapping[str, Any], every: dict[str, Path]) -> dict[str, Any]:
     """Convert parameters that some notebook has, and leave out the empty ones."""
-    names = [name for path in every.values() for name in _list_parameters(path)]
-    names = [name for name in dict.fromkeys(names) if name not in COMMON]
+    kinds = {name: kind for path in every.values() for name, kind in _list_parameters(path).items()}
+    names = [name for name in kinds if name not in COMMON]
     if unknown := [name for name in given if name not in names]:
         raise StudyError(
             f"no notebook parameter {listed(map(repr, unknown))}; choose from: {', '.join(names)} "
             "(or use the options --profile, --source, --workspace)"
         )
-    checked = {name: check_parameter(name, value) for name, value in given.items()}
+    checked = {name: check_parameter(name, value, kinds[name]) for name, value in given.items()}
     return {name: value for name, value in checked.items() if value is not None}
 
 
-def _require_patience(study: Study, given: dict[str, Any]) -> None:
+def _require_effect(steps: dict[str, "_Step"], chosen: list[str]) -> None:
+    """Refuse a parameter of an earlier notebook that is not chosen, and has run without it."""
+    received = {name for number in chosen for name in steps[number].own}
+    for step in (step for number, step in steps.items() if number < max(chosen)):
+        stored = step.study.results.record(step.name).get("parameters", step.settings)
+        for name, text in step.settings.items():
+            if name not in received and stored.get(name) != text:
+                raise StudyError(
+                    f"notebook {step.number} has not run with {name}={text}; add it and the "
+                    "following ones to --only, or omit --only"
+                )
+
+
+def _require_patience(study: Study, given: dict[str, Any], trainings: list["_Step"]) -> None:
     """Announce a long training, or refuse it before any other work; a short one needs no check."""
-    profile = change_profile(study.profile, given)
+    pending = [step.number for step in trainings if step.reason]
+    omitted = {name: 1 for number, name in TRAINING.items() if number not in pending}
+    profile = change_profile(study.profile, given | omitted)
     if estimates.estimate_trainings(profile) > estimates.MAX_CPU_SECONDS:
         device = estimates.choose_training_device(profile, given.get(ON_CPU, False))
         where = (
@@ -181,7 +218,7 @@ def _require_patience(study: Study, given: dict[str, Any]) -> None:
 
 @dataclass(frozen=True)
 class _Step:
-    """One notebook of a run. Its executed copy is a result, made of the results that it saves."""
+    """One notebook of a run. Its executed copy is a result, made of all that it reads and saves."""
 
     study: Study
     path: Path
@@ -204,9 +241,13 @@ class _Step:
         return {name: value for name, value in self.given.items() if name in names}
 
     @property
+    def settings(self) -> dict[str, str]:
+        """Those of them that change its results, as text."""
+        return {name: join_words(value) for name, value in self.own.items() if name != ON_CPU}
+
+    @property
     def code(self) -> str:
-        own = {name: value for name, value in self.own.items() if name != ON_CPU}
-        return hash_values(code_hash(), _read_cells(self.path), own)
+        return hash_values(code_hash(), _read_cells(self.path), self.settings)
 
     @property
     def reason(self) -> str:
@@ -219,20 +260,22 @@ class _Step:
                 f"its copy in the run has been edited. That copy is kept, but what runs is "
                 f"{self.path}; to run your own notebooks, name their folder: --notebooks DIR"
             )
-        if results.record(self.name)["code"] != self.code:
+        if results.record(self.name).get("code") != self.code:
             return "its code, its parameters or gdiv have changed"
         if fault := results.find_fault(self.name):
             return fault.rpartition("; ")[0]
         if self._has_lost_scenes():
             return "some scenes could not be downloaded"
-        return "it is asked for" if self.is_forced else ""
+        return ASKED if self.is_forced else ""
+
+    @property
+    def _is_remote(self) -> bool:
+        return self.study.site.source.kind == "stac"
 
     def _has_lost_scenes(self) -> bool:
-        is_remote = self.number == FIRST and self.study.site.source.kind == "stac"
-        return (
-            is_remote
-            and self.study.open("scenes").reason.fillna("").str.startswith(UNREADABLE).any()
-        )
+        if self.number != FIRST or not self._is_remote:
+            return False
+        return bool(self.study.open("scenes").reason.astype(str).str.startswith(UNREADABLE).any())
 
     def bring_up_to_date(self) -> None:
         """Run the notebook if there is a reason, and print that and its time."""
@@ -245,22 +288,29 @@ class _Step:
         is_repeated = bool(results.record(self.name))
         print(f"{self.path.stem} ...{f' ({reason})' * is_repeated}", flush=True)
 
-        # Only a notebook that is forced computes again what the same code has stored.
-        attempt = hash_values(self.code, time.time()) if self.is_forced else self.code
-        runner = Runner(attempt, results.replaced.name, results.replaced.overwrite)
-        record = {"by": self.number, "code": self.code, "results": {}, "inputs": {}}
+        code = "" if reason == ASKED else self.code  # or else it would reuse its datasets
+        replaced = results.replaced
+        runner = Runner(str(results.path), uuid4().hex, code, replaced.name, replaced.overwrite)
+        record: Record = {"by": self.number, "code": self.code, "parameters": self.settings}
+        record |= {"results": {}, "inputs": {}}
         start = time.perf_counter()
         return_freed_memory()  # the kernel needs it now
         (results.path / "notebooks").mkdir(exist_ok=True)
+        (results.path / READ).unlink(missing_ok=True)
         try:
             with (
                 results.writing(self.name, record) as copy,
                 environment(**{RUNNER: json.dumps(runner)}),
             ):
                 execute_notebook(self.path, Path(str(copy)), results.path, self._common | self.own)
-                record["results"] = self._collect_results(attempt)
+                record |= read_record(results.path / READ)
+                record["results"] |= self._collect_results(runner.execution)
+        except StudyError:
+            with suppress(OSError):  # the user may edit this copy to find the fault
+                results.note(f"{UNFINISHED}/{self.path.name}", record)
+            raise
         finally:
-            results.retire_answers()
+            (results.path / READ).unlink(missing_ok=True)
         trust_notebook(results.path / self.name)
         print(f"{self.path.stem}: {time.perf_counter() - start:.0f} s", flush=True)
 
@@ -276,13 +326,15 @@ class _Step:
             "workspace": opening.OWN_RUN,
         }
 
-    def _collect_results(self, attempt: str) -> dict[str, Any]:
+    def _collect_results(self, execution: str) -> dict[str, Any]:
         """List what the notebook has saved, and set aside what only its earlier runs have made."""
-        results = self.study.results
-        own = {n: r for n, r in results.records().items() if r["by"] == self.number and r["code"]}
-        own.pop(self.name, None)
-        results.set_aside(name for name, record in own.items() if record["code"] != attempt)
-        return {name: record["hash"] for name, record in own.items() if record["code"] == attempt}
+        saved, results = {}, self.study.results
+        for name, record in results.records().items():
+            if record.get("execution") == execution:
+                saved[name] = record["hash"]
+            elif record.get("execution") and record["by"] == self.number:
+                results.set_aside([name])
+        return saved
 
 
 def plan_study(glacier: str, profile: str = "demo", source: str = "") -> None:

@@ -133,8 +133,8 @@ class Site:
         listing = cache(list_folder)
         for item in items:
             make_links_absolute(item, Path(str(source.path)).parent)
-            for asset in map(dictionary, dictionary(item.get("assets")).values()):
-                link = asset.get("href")
+            for asset in dictionary(item.get("assets")).values():
+                link = dictionary(asset).get("href")
                 if isinstance(link, str) and "://" not in link:
                     asset["href"] = hash_with_parts(_find_file(link), listing)
         return hash_values(described, items)

@@ -38,10 +38,10 @@ def choose_storage(folder: Path, url: str = "") -> None:
     be empty at the first call and cannot change; "" keeps it. All other files stay in `folder`.
     """
     record = read_record(folder / STORAGE)
-    url = _absolute(url) if url else record.get("url", "")
-    if not url:
+    if not url and "id" not in record:  # that of kept results has no owner
         return
     chosen = record.get("url", "")
+    url = _absolute(url) if url else chosen
     if chosen != url and (chosen or any((folder / "data").glob("*.zarr"))):
         raise StudyError(
             f"the datasets of {folder} are in {chosen or folder / 'data'}; omit --store, or use "

@@ -22,19 +22,21 @@ from pydantic_core import to_jsonable_python
 
 from gdiv.base.errors import StudyError
 from gdiv.base.escaping import escape_figure
-from gdiv.base.files import Location, read_record
+from gdiv.base.files import read_record
 from gdiv.base.formats import STATED_CHAIN
 from gdiv.base.hashes import hash_values
 from gdiv.base.installation import __version__, code_hash, versions
 from gdiv.base.parallel import count_cores
-from gdiv.base.safe_writing import locked
+from gdiv.base.safe_writing import locked, write_json
 from gdiv.catalog import Chain, Glacier, Pairing, Profile, Source, read_stored_chain
 from gdiv.checks.sites import select_sites
 from gdiv.jobs.replaced import Replaced
 from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.fetch import LEAVE_OUT
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING, with_crs
 from gdiv.scenes.item_files import make_links_absolute
 from gdiv.scenes.masks import ice_window
+from gdiv.scenes.rasters import DamageError
 from gdiv.scenes.stac_items import MARKS, is_synthetic
 from gdiv.study import estimates, parameters, results
 from gdiv.study.records import UNFINISHED, Folder, Record
@@ -59,24 +61,29 @@ MAKERS = {
 CHECKPOINTS = "checkpoints"
 #: Environment variable in which `gdiv run` passes a `Runner` to a notebook.
 RUNNER = "GDIV_RUNNER"
+#: File in which such a notebook lists all that it has read, also after its last save.
+READ = f"{UNFINISHED}/read.hashes"
 
 
 class Runner(NamedTuple):
     """What `gdiv run` tells a notebook; empty for one that runs by hand."""
 
-    code: str = ""  # hash of its cells, its parameters and the package
+    folder: str = ""  # of the run, which the command has locked
+    execution: str = ""  # identifies this execution of the notebook
+    code: str = ""  # hash of its cells, its parameters and the package; empty to reuse nothing
     place: str = ""  # of the results that the whole command replaces
     overwrite: bool = False
 
 
-def read_runner() -> Runner:
-    """Read the `Runner` of this process."""
-    return Runner(*json.loads(os.environ.get(RUNNER, "[]")))
+def read_runner(folder: Path) -> Runner:
+    """Read the `Runner` of this process, if it runs the study of a folder."""
+    runner = Runner(*json.loads(os.environ.get(RUNNER, "[]")))
+    return runner if runner.folder == str(folder) else Runner()
 
 
 def locking(folder: Path) -> AbstractContextManager[None]:
     """Lock the folder of a run, unless the command that has started this process holds it."""
-    return nullcontext() if RUNNER in os.environ else locked(folder)
+    return nullcontext() if read_runner(folder).folder else locked(folder, keep_file=False)
 
 
 class Study:
@@ -99,10 +106,11 @@ class Study:
         self.notebook = notebook
         self.max_scenes: int | None = None
         self.profile = profile
-        self._runner = read_runner()
+        self._runner = read_runner(site.folder)
         replaced = Replaced(site.folder, self._runner.overwrite, self._runner.place)
         self.results = Folder(replaced, self._hash_input)
-        #: Hashes of the results, and of the other inputs, that have been read, in that order.
+        self.results.execution = self._runner.execution
+        #: Hashes of the results, and of the other inputs, that have been read.
         self._opened: dict[str, Any] = {}
         self._used = {"release": __version__}
 
@@ -119,6 +127,11 @@ class Study:
         for name in inputs:
             if name not in self._used:
                 self._used[name] = self._hash_input(name)
+                self._tell_runner()
+
+    def _tell_runner(self) -> None:
+        if self._runner.execution:
+            write_json(self.folder / READ, {"results": self._opened, "inputs": self._used})
 
     def _hash_input(self, name: str) -> str:
         if name == "release":
@@ -183,6 +196,8 @@ class Study:
         key = f"chain.{key}" if key in Chain.model_fields else key
         if name in parameters.OTHERS:
             raise StudyError(f"the parameter {name} is empty; give it a value")
+        if not hasattr(self.profile, key.partition(".")[0]):
+            raise StudyError(f"a profile has no setting {name!r}; check its name")
         self.use(f"profile.{key}")
         return attrgetter(key)(self.profile)
 
@@ -331,23 +346,30 @@ class Study:
             maker = next((number for number, names in MAKERS.items() if name in names), "")
             advice = f"run the notebooks up to {maker} first" if maker else "check its name"
             raise StudyError(f"{self.folder} has no result {name!r}; {advice}")
-        self._note_opened(file)
+        if record := self._check(file):
+            self._opened.setdefault(file, record["hash"])
+            self._tell_runner()
+        self._require_unchanged()
         return self._read(file)
 
     def read_file(self, file: str) -> str:
         """Read a text that a notebook has written, by its path below the folder of the run."""
-        self._note_opened(file)
+        self._inherit(self._check(file))
         return (self.folder / file).read_text(encoding="utf-8")
 
-    def _note_opened(self, file: str) -> None:
+    def _check(self, file: str) -> Record:
+        """Apply the rule to a result, and return its record; an earlier release has none."""
         record = self.results.record(file)
         if fault := (record or self.notebook) and self.results.find_fault(file):
             if self.notebook or self.results.find_damage(file):
                 raise StudyError(fault)
             warnings.warn(fault, stacklevel=3)
-        if record:
-            self._opened.setdefault(file, record["hash"])
-        self._require_unchanged()
+        return record
+
+    def _inherit(self, record: Record) -> None:
+        """Count all that a result is made of as read."""
+        self._opened = record.get("results", {}) | self._opened
+        self._used = record.get("inputs", {}) | self._used
 
     def _find(self, name: str) -> str | None:
         files = (f"data/{name}{suffix}" for suffix in results.SUFFIXES)
@@ -357,15 +379,16 @@ class Study:
         value = results.read_result(self.results.locate(file))
         if file != "data/items.json":
             return value
+        self.use("scenes")  # equal items may link to other pixels
+        start = self._links_from if self.results.record(file) else self.folder / "data"
         for item in value["features"]:
-            is_earlier = not self.results.record(file)
-            make_links_absolute(item, self.folder / "data" if is_earlier else self._links_from)
+            make_links_absolute(item, start)
         return value["features"]
 
     @property
     def _links_from(self) -> Path:
         """Folder to which the stored links of local scenes are relative, so that they can move."""
-        return Path(self.site.archive.path or self.folder / "items.json").resolve().parent
+        return Path(self.site.archive.path or self.folder / "items.json").parent
 
     def _require_unchanged(self) -> None:
         """Stop a notebook whose inputs another one has replaced; it may still hold them lazily."""
@@ -401,45 +424,67 @@ class Study:
             features = results.move_links(value, self._links_from)
             value = {"type": "FeatureCollection", "features": features}
 
-        is_repeated = file in self._opened
-        record = self.make_record(file)
-        # What `gdiv run` had stored before it was interrupted is not computed again.
-        is_finished = record["code"] and record.items() <= self.results.record(file).items()
-        if is_repeated or not is_finished or self.results.find_fault(file):
-            with self.writing(file, resume=file.endswith(".zarr")) as draft:
-                self._write(value, draft, file, hash_values(record) if record["code"] else "")
+        if not isinstance(value, xr.Dataset):
+            with self.writing(file) as draft:
+                results.write_file(value, draft, self.provenance())
+        else:
+            self._save_dataset(value, file)
         return self.open(name)
 
-    def _write(self, value: Any, draft: Any, file: str, attempt: str) -> None:
-        if not isinstance(value, xr.Dataset):
-            results.write_file(value, draft, self.provenance())
+    def _save_dataset(self, dataset: xr.Dataset, file: str) -> None:
+        """Store a dataset. What `gdiv run` had stored of a lazy one is not computed again."""
+        record = self.make_record(file) | {"is_repeated": file in self._opened}
+        is_lazy = any(array.chunks for array in dataset.values())
+        attempt = hash_values(record) if record["code"] and is_lazy else ""
+        is_finished = attempt and record.items() <= self.results.record(file).items()
+        if is_finished and not self.results.find_fault(file):
+            self.results.note(file, record)
+            self._opened.pop(file, None)
             return
+
+        mappings = [name for name in (GRID_MAPPING, ITSLIVE_MAPPING) if name in dataset]
+        own = (dataset[name].attrs.get("crs_wkt") for name in mappings)
+        crs = next(filter(None, own), self.site.glacier.crs)
         marks = {results.MARK: MARKS[results.MARK]} if self.synthetic else {}
-        value = value.drop_vars([GRID_MAPPING, ITSLIVE_MAPPING], errors="ignore")
-        value = with_crs(value.assign_attrs(marks), self.site.glacier.crs)
-        results.write_dataset(value, draft, self.folder / UNFINISHED / f"{file}.json", attempt)
+        dataset = with_crs(dataset.drop_vars(mappings).assign_attrs(marks), crs)
+        journal = self.folder / UNFINISHED / f"{Path(file).name}.journal"
+        try:
+            with self.writing(file, resume=True, record=record) as draft:
+                results.write_dataset(dataset, draft, journal, attempt)
+        except DamageError as error:
+            raise StudyError(
+                f"{str(error).removesuffix(f'; {LEAVE_OUT}')}; run notebook 01 again (--only 01), "
+                "which leaves that scene out"
+            ) from None
+        journal.unlink(missing_ok=True)
 
     def make_record(self, file: str) -> Record:
-        """List what a result is made of; if a cell saves it again, not what was made of it."""
-        if file in self._opened:
-            later = list(self._opened)[list(self._opened).index(file) :]
-            for each in later:
-                if each == file or file in self.results.record(each).get("results", {}):
-                    del self._opened[each]
-        read = {"results": dict(self._opened), "inputs": dict(self._used)}
-        return {"by": self.notebook, "code": self._runner.code, **read}
+        """List what a result is made of; if it is saved again, without what was made of it."""
+        if file in self._opened:  # its new value may be derived from the old one
+            self._inherit(self.results.record(file))
+        read = {
+            each: then
+            for each, then in self._opened.items()
+            if each != file and file not in self.results.record(each).get("results", {})
+        }
+        own = {"by": self.notebook, "code": self._runner.code}
+        return own | {"results": read, "inputs": dict(self._used)}
 
     @contextmanager
-    def writing(self, file: str, resume: bool = False) -> Iterator[Any]:
+    def writing(
+        self, file: str, resume: bool = False, record: Record | None = None
+    ) -> Iterator[Any]:
         """Give the path for any file of the run, such as ``index.html``, and then record it."""
-        self.folder.mkdir(parents=True, exist_ok=True)
-        record = self.make_record(file)
         with locking(self.folder):
             self._require_unchanged()
-            draft: Location
-            with self.results.writing(file, record, resume) as draft:
+            before = self.results.record(file).get("hash")
+            with self.results.writing(file, record or self.make_record(file), resume) as draft:
                 yield draft
-            self.results.retire_answers()
+            self._opened.pop(file, None)
+            if not self.notebook:  # its profile may be another one, which outdates no page
+                Folder(self.results.replaced).retire_answers()
+            elif not self._runner.execution or self.results.record(file)["hash"] != before:
+                self.results.retire_answers()
 
     def provenance(self) -> dict[str, str]:
         """List attributes for files: source, glacier, profile, seed, licence, code and versions."""

@@ -9,9 +9,10 @@ import xarray as xr
 
 from gdiv.base.errors import FixableError, short_message
 from gdiv.base.files import Location, hash_file, list_files, read_record
-from gdiv.base.hashes import describe_damage
+from gdiv.base.hashes import Measure, describe_damage
 from gdiv.base.installation import OWN_CATALOG, environment
 from gdiv.base.safe_writing import LOCK, PART, locked, remove
+from gdiv.jobs.output_folder import CHECKSUMS, read_sealed
 from gdiv.jobs.replaced import REPLACED, Replaced
 from gdiv.stack.checkpoints import CHECKPOINTS as BLOCKS
 from gdiv.study import earlier, naming
@@ -20,35 +21,39 @@ from gdiv.study.records import DESCRIPTION, RECORDS, UNFINISHED, Folder, remove_
 from gdiv.study.storage import OWNER, STORAGE, choose_storage, open_storage, zarr_target
 from gdiv.study.study import CHECKPOINTS, MAKERS
 
-#: What has no record of its own. The records go last, so that a killed call can be repeated.
-BOOKKEEPING = (UNFINISHED, BLOCKS, DESCRIPTION, STORAGE, LOCK, RECORDS, ARGUMENTS)
+#: What has no record of its own.
+BOOKKEEPING = (BLOCKS, DESCRIPTION, LOCK, ARGUMENTS)
+#: Names of the results that the notebooks save; any other is the user's, or of an earlier release.
+SHIPPED = {name for names in MAKERS.values() for name in names}
 #: Checkpoints, also unfinished ones and those of other settings that a training has set aside.
 CHECKPOINT = re.compile(rf"(raft|joint)(-replaced(-\d+)?\.safetensors|\.safetensors|{PART})")
 
 
 def is_study(folder: Path) -> bool:
     """Recognise the folder of a study of any release."""
-    return any(
-        (folder / name).exists() for name in (RECORDS, ARGUMENTS, earlier.RUN, earlier.SPARE)
-    )
+    has_records = Folder(Replaced(folder)).records() or earlier.list_earlier(folder)
+    has_arguments = {"glacier", "profile", "catalog"} <= read_record(folder / ARGUMENTS).keys()
+    return bool(has_records or has_arguments or (folder / earlier.SPARE).exists())
 
 
 def check_study(folder: Path) -> dict[str, str]:
     """Read every result, and name its fault: empty, its damage, or why it is out of date."""
+    choose_storage(folder)  # raises if it cannot be used
     results, faults = _open_folder(folder), {}
     for name, recorded in earlier.list_earlier(folder).items():
         path = results.locate(name)
         if recorded or name.startswith("data/"):
             damage = describe_damage(path, recorded, is_thorough=True)
             faults[name] = damage or _find_unreadable(path, is_hashed=len(recorded) > 2)
-    known: dict[str, str] = {}
-    for name in results.records():
-        damage = results.find_damage(name, is_thorough=True)
-        if not damage and (damage := _find_unreadable(results.locate(name), is_hashed=True)):
+    records = results.records()
+    for name, record in records.items():
+        faults[name] = results.find_damage(name, is_thorough=True)
+        if not faults[name] and (damage := _find_unreadable(results.locate(name), is_hashed=True)):
+            faults[name] = damage
             with suppress(OSError):  # so that the next run repairs it
-                results.note(name, results.record(name), is_damaged=True)
-        faults[name] = damage or results.find_fault(name, known)
-    return faults
+                results.note(name, record, is_damaged=True)
+    stale = results.find_faults(records)
+    return {name: damage or stale.get(name, "") for name, damage in faults.items()}
 
 
 def is_unfinished(folder: Path) -> bool:
@@ -90,39 +95,72 @@ def _find_unreadable(path: Location, is_hashed: bool) -> str:
 def clean_study(folder: Path) -> list[str]:
     """Remove a run, but leave and list the files that someone else has added or edited."""
     with locked(folder):  # raises if a command is using it
-        _remove_storage(folder)
-    for place in list(folder.glob(f"{REPLACED}/*")):
-        _remove_results(place)
-    _remove_results(folder)
-    remove_empty_folders(folder)
-    return list(list_files(folder))
-
-
-def _remove_storage(folder: Path) -> None:
-    if storage := open_storage(folder):
         choose_storage(folder)  # raises unless it is this run's
-        for path in list(storage.iterdir()):
-            if path.suffix in (".zarr", ".part") or path.name == REPLACED:
-                remove(path)
-        remove(storage / OWNER)
+    storage = open_storage(folder) if "id" in read_record(folder / STORAGE) else None
+    for place in [*folder.glob(f"{REPLACED}/*"), folder]:
+        if place.is_dir():
+            _remove_results(place)
+    remove_empty_folders(folder)
+    stored = [f"{storage}/{name}" for name in list_files(storage)] if storage else []
+    return [*list_files(folder), *stored]
 
 
 def _remove_results(folder: Path) -> None:
-    results, shipped = Folder(Replaced(folder)), {name for each in MAKERS.values() for name in each}
-    for name, record in results.records().items():
-        is_users = name.startswith("data/") and Path(name).stem not in shipped
-        if record["by"] and not is_users and not results.find_damage(name):
-            remove(folder / name)
-    outputs = earlier.list_earlier(folder)
-    for name, recorded in outputs.items():
-        if not describe_damage(folder / name, recorded):
-            remove(folder / name)
+    """Remove gdiv's own files. The records go last, so that a killed call can be repeated."""
+    results, outputs = Folder(Replaced(folder)), earlier.list_earlier(folder)
+    records = results.records()
+
+    # 1. Results that are as they were written.
+    for name, record in records.items():
+        if record["by"] and not _is_users(name) and not results.find_damage(name):
+            remove(results.locate(name))
+    for name, recorded in (outputs | _list_products(folder)).items():
+        if not _is_users(name) and not describe_damage(results.locate(name), recorded):
+            remove(results.locate(name))
     for name, written in read_record(folder / DESCRIPTION).get("written", {}).items():
         file = folder / naming.BESIDE / Path(name).name
         if file.is_file() and hash_file(file) == written:
             remove(file)
+
+    # 2. Unfinished work.
     for path in list(folder.glob(f"{CHECKPOINTS}/*")):
         if CHECKPOINT.fullmatch(path.name):
             remove(path)
+    for path in list(folder.glob(f"{UNFINISHED}/*")):
+        if f"{UNFINISHED}/{path.name}" not in records:
+            remove(path)
+
+    # 3. Records. A store that has a dataset of the user stays that of this folder.
+    _release_storage(folder)
     for name in (*(earlier.BOOKKEEPING if outputs else ()), *BOOKKEEPING):
         remove(folder / name)
+    for name in records:
+        remove(folder / RECORDS / f"{name}.json")
+
+
+def _is_users(name: str) -> bool:
+    return name.startswith("data/") and Path(name).stem.removesuffix("-settings") not in SHIPPED
+
+
+def _list_products(folder: Path) -> dict[str, Measure]:
+    """List the files of each folder of products; in ``replaced``, they have no other record."""
+    products: dict[str, Measure] = {}
+    for path in folder.glob(f"products/*/{CHECKSUMS}"):
+        if measures := read_sealed(path).get("measures"):
+            own = {name: each for name, each in measures.items() if ".." not in Path(name).parts}
+            start = path.parent.relative_to(folder).as_posix()
+            products |= {f"{start}/{name}": each for name, each in (own | {CHECKSUMS: []}).items()}
+    return products
+
+
+def _release_storage(folder: Path) -> None:
+    storage = open_storage(folder)
+    if storage is None:
+        return
+    for path in list(storage.glob("*.part")):
+        remove(path)
+    if list_files(storage).keys() <= {OWNER}:
+        remove(storage / OWNER)
+        if isinstance(storage, Path):
+            remove_empty_folders(storage)
+        remove(folder / STORAGE)

@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from gdiv.study.stored import contents
+from gdiv.base import hashes
 
 STATISTICS = '<PAMDataset><Metadata><MDI key="STATISTICS_MEAN">3</MDI></Metadata></PAMDataset>'
 
@@ -25,24 +25,24 @@ STATISTICS = '<PAMDataset><Metadata><MDI key="STATISTICS_MEAN">3</MDI></Metadata
 )
 def test_only_the_parts_of_a_file_count(tmp_path, name, beside, text, counts):
     (tmp_path / name).write_text("content")
-    alone = contents.hash_with_parts(tmp_path / name)
+    alone = hashes.hash_with_parts(tmp_path / name)
     (tmp_path / beside).write_text(text)
-    assert (contents.hash_with_parts(tmp_path / name) != alone) == counts
+    assert (hashes.hash_with_parts(tmp_path / name) != alone) == counts
 
 
 def test_a_large_file_is_read_again_only_after_a_change(tmp_path, monkeypatch):
-    reads, hash_file = [], contents.hash_file
+    reads, hash_file = [], hashes.hash_file
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    monkeypatch.setattr(contents, "hash_file", lambda path: reads.append(path) or hash_file(path))
-    (path := tmp_path / "scene").write_bytes(b"a" * contents.LARGE)
+    monkeypatch.setattr(hashes, "hash_file", lambda path: reads.append(path) or hash_file(path))
+    (path := tmp_path / "scene").write_bytes(b"a" * hashes.LARGE)
     while not (tmp_path / "gdiv").exists():  # a file of this very moment may still change
-        first = contents.hash_once(path)
+        first = hashes.hash_once(path)
     reads.clear()
-    assert contents.hash_once(path) == first
+    assert hashes.hash_once(path) == first
     assert not reads
 
     before = path.stat()
-    path.write_bytes(b"b" * contents.LARGE)
+    path.write_bytes(b"b" * hashes.LARGE)
     if sys.platform != "win32":  # which keeps no time of the last change
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
-    assert contents.hash_once(path) != first
+    assert hashes.hash_once(path) != first

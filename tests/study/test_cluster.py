@@ -10,18 +10,15 @@ import pytest
 import xarray as xr
 from dask.utils import key_split
 from distributed import Client, LocalCluster, default_client, get_task_stream
-from gdiv.study.stored import cluster
-from gdiv.study.stored.writing import read_result, write_dataset
 from local_archive import judge
 from places import file_source
 
 import gdiv
-from gdiv.base import installation
+from gdiv.base import cluster, installation
 from gdiv.base.cluster import ADDRESS, connect, use_cluster
 from gdiv.base.errors import StudyError
 from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
 from gdiv.catalog import Chain
-from gdiv.command import main
 from gdiv.paper import average_pairs, label_pairs, prepare_images
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_outline
@@ -44,10 +41,7 @@ def workers(monkeypatch):
 def compute_small_study(glacier, folder):
     """Render a twin, and store its cube, two matched pairs and their mean."""
 
-    def store(name, dataset):
-        write_dataset(dataset, folder / f"{name}.zarr", glacier.epsg)
-        return read_result(folder / f"{name}.zarr", "dataset")
-
+    store = open_study("synthetic", "smoke", workspace=folder / "run").save
     grid = study_grid(glacier.bbox, glacier.epsg)
     source = file_source(render_twin(glacier, grid, [1, 2, 1], folder).absolute())
     items = gdiv.find_items(source, glacier, [2020, 2021])
@@ -69,8 +63,8 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
         on_workers = compute_small_study(glacier, Path("cluster"))
     counts = Counter(key_split(task["key"]) for task in stream.data)
     assert counts["render_scene"] == len(list(Path("cluster").glob("synthetic-*")))
-    assert counts["store_scene"] == on_workers[0].sizes["scene"]
-    assert counts["register_pair"] == counts["match"] == counts["store_block"] == 2
+    assert counts["register_pair"] == 2
+    assert any("store" in name for name in counts), "the workers write the chunks"
     assert any("sum" in name for name in counts), "the mean of the pairs"
     assert len({task["worker"] for task in stream.data}) == 2
     monkeypatch.delenv(ADDRESS)
@@ -83,9 +77,9 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
 def test_a_cube_that_is_persisted_on_the_workers_can_be_stored(workers, tmp_path):
     values = np.arange(48.0).reshape(3, 4, 4)
     cube = xr.Dataset({"nir": (("scene", "y", "x"), values)}, {"y": range(4), "x": range(4)})
-    connect()
-    write_dataset((cube.chunk(scene=1) + 1).persist(), tmp_path / "cube.zarr", 32632)
-    assert np.array_equal(read_result(tmp_path / "cube.zarr", "dataset").nir, values + 1)
+    study = open_study("synthetic", "smoke", workspace=tmp_path)
+    assert connect() is default_client()
+    assert np.array_equal(study.save("cube", (cube.chunk(scene=1) + 1).persist()).nir, values + 1)
 
 
 @pytest.mark.slow
@@ -118,21 +112,24 @@ def test_workers_with_another_gdiv_are_refused(workers, monkeypatch):
 
 
 @pytest.mark.slow
-def test_a_study_connects_when_it_opens(workers, tmp_path, capsys):
-    open_study("synthetic", "smoke", workspace=str(tmp_path))
-    assert f"computing on 2 threads of {workers.scheduler_address}" in capsys.readouterr().out
-    assert connect() is connect()
+@pytest.mark.push
+def test_the_kernels_of_a_run_compute_on_its_cluster(tiny):
+    code = """
+import dask.array as da
+from distributed import get_worker
+on_worker = da.ones((2, 2)).map_blocks(lambda ones: ones * bool(get_worker()), meta=da.ones(0))
+assert study.save("mine", dataset("").assign(v=(("y", "x"), on_worker))).v.sum() == 4"""
+    tiny.edit("01", then=code)
+    tiny.run_in_kernels(only="01", cluster="local:1")
+    assert tiny.begin("02").open("mine").v.sum() == 4
 
 
 @pytest.mark.slow
-def test_an_unreachable_scheduler_gives_one_message(monkeypatch, tmp_path, capsys):
+def test_an_unreachable_scheduler_gives_one_message(tiny, monkeypatch):
     monkeypatch.setattr(cluster, "PATIENCE", 1.0)
-    address = "tcp://127.0.0.1:9"
-    arguments = ["run", "synthetic", "--workspace", str(tmp_path / "run"), "--cluster", address]
-    assert main(arguments) == 1
-    error = capsys.readouterr().err
-    assert f"the scheduler {address} cannot be reached" in error and "omit both" in error
-    assert not (tmp_path / "run").exists()
+    with pytest.raises(StudyError, match="cannot be reached.*omit both"):
+        tiny.run(cluster="tcp://127.0.0.1:9")
+    assert not tiny.folder.exists()
 
 
 @pytest.mark.slow

@@ -1,0 +1,276 @@
+"""`gdiv run` repeats only what has changed, and keeps what it replaces; no kernel is started."""
+
+import errno
+import json
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from tiny_study import NUMBERS, read_text_of, write_notebook
+
+import gdiv
+from gdiv.base.errors import FixableError, StudyError
+from gdiv.base.files import list_files
+from gdiv.base.safe_writing import locked
+from gdiv.study.run import copy_notebooks
+from gdiv.study.upkeep import check_study, is_unfinished
+
+ALL = list(NUMBERS)
+#: A cell that saves lazy pairs, and adds those that it computes to a file beside the run.
+COUNTED = """
+from counted_pairs import make_counted_pairs
+calls = []
+study.save("paper-predictions", make_counted_pairs(calls, 2))
+with (study.folder.parent / "calls").open("a") as file:
+    file.write("x" * len(calls))
+assert not (study.folder.parent / "fails").exists()
+"""
+
+
+@pytest.fixture
+def done(tiny):
+    assert tiny.run() == ALL
+    return tiny
+
+
+def edit_copy(path, change):
+    notebook = json.loads(path.read_text())
+    change(notebook["cells"])
+    path.write_text(json.dumps(notebook, indent=2))
+
+
+@pytest.mark.parametrize(
+    ("name", "repeated"),
+    [("pixels", ALL), ("max_pairs", ALL[1:]), ("train_steps", ["04"]), ("country", [])],
+)
+def test_a_run_repeats_only_what_an_input_reaches(done, name, repeated):
+    done.change(name, 2)
+    assert done.run() == repeated
+    assert (done.folder / "replaced").exists() == bool(repeated)
+    assert not any(check_study(done.folder).values()) and not is_unfinished(done.folder)
+    assert done.run() == []
+
+
+def test_a_parameter_counts_by_its_value(done):
+    assert done.run(parameters={"steps": "7", "filter": ""}) == ["04"]
+    done.change("train_steps", 3)
+    assert done.run(parameters={"steps": 7}, train_on_cpu=True) == []
+    assert done.run() == ["04"]
+
+
+def test_an_edited_cell_runs_and_its_equal_results_end_the_repetition(done):
+    done.edit("02", then="print('another figure')")
+    assert done.run() == ["02"]
+    done.edit("03", 'f"filter', 'f"my filter')
+    assert done.run() == ["03", "04"]
+    assert "my filter" in (done.folder / "index.html").read_text()
+
+
+def test_only_a_run_by_hand_that_changes_something_is_undone(done):
+    done.by_hand("03")
+    assert done.run() == []
+    done.by_hand("03", filter="none")
+    assert done.run() == ["03", "04"], "the page has been withdrawn meanwhile"
+    assert "sobel" in read_text_of(done.begin("05"), "paper-labels")
+
+
+def test_a_notebook_follows_what_it_reads_after_its_last_save(tiny):
+    tiny.edit("02", then="study.stakes()")
+    tiny.run()
+    (tiny.folder / "stakes.csv").write_text("name,year,speed,lon,lat\nA,2021,9,6.94,45.94")
+    assert read_text_of(tiny.begin("05"), "history")
+    assert tiny.run() == ["02"]
+
+
+def test_a_result_that_is_no_longer_made_is_set_aside(tiny):
+    tiny.edit("03", then="if study.setting('max_pairs') == 1: study.save('series', table(''))")
+    tiny.run()
+    tiny.change("max_pairs", 2)
+    tiny.run()
+    assert [path.parts[-4] for path in tiny.folder.rglob("series.csv")] == ["replaced"]
+    assert tiny.run() == []
+
+
+def test_a_moved_study_is_up_to_date(done, tmp_path):
+    done.root = shutil.move(done.root, tmp_path / "moved")
+    assert done.run() == []
+    for path in done.folder.rglob("*"):
+        assert path.is_dir() or str(tmp_path).encode() not in path.read_bytes(), path
+
+
+def test_damage_repeats_only_its_notebook(done):
+    (done.folder / "data" / "cube.zarr" / "v" / "c" / "0" / "0").unlink()
+    assert done.run() == ["02"]
+    (done.folder / "notebooks" / "03_tiny.ipynb").unlink()
+    assert done.run() == ["03"]
+
+
+def test_a_failed_notebook_reuses_its_datasets_and_a_forced_one_does_not(tiny):
+    tiny.edit("04", then=COUNTED)
+    (tiny.root / "fails").touch()
+    with pytest.raises(StudyError, match="AssertionError"):
+        tiny.run()
+    assert is_unfinished(tiny.folder)
+    (tiny.root / "fails").unlink()
+    assert tiny.run() == ["04"] and (tiny.root / "calls").read_text() == "xx"
+    assert tiny.run() == [] and tiny.begin("05").open("paper-predictions")
+    assert tiny.run("4") == ["04"] and (tiny.root / "calls").read_text() == "xxxx"
+
+
+def test_a_resumed_notebook_does_not_apply_a_step_twice(tiny):
+    code = """
+first = study.save("mine", dataset("").chunk())
+study.save("mine", first + 1)
+assert (study.folder.parent / "mended").exists()"""
+    tiny.edit("02", then=code)
+    with pytest.raises(StudyError, match="AssertionError"):
+        tiny.run()
+    (tiny.root / "mended").touch()
+    tiny.run()
+    assert (tiny.begin("03").open("mine").v == 2).all()
+
+
+def test_scenes_that_a_service_failed_to_give_are_tried_again(tiny, monkeypatch):
+    code = "table('').assign(reason=(study.folder.parent / 'reason').read_text())"
+    tiny.edit("01", 'table(f"area {study.outline().area.sum():.0f}")', code)
+    (tiny.root / "reason").write_text("could not be read (HTTP 404)")
+    tiny.run()
+    assert tiny.run() == [], "a local file would fail again"
+    monkeypatch.setattr("gdiv.study.run._Step._is_remote", True)
+    (tiny.root / "reason").write_text("clear")
+    assert tiny.run()[:2] == ["01", "02"]
+    assert tiny.run() == []
+
+
+def test_a_notebook_that_was_only_read_is_no_change(done):
+    def save_as_jupyterlab(cells):
+        cells.append(cells[-1] | {"id": "new", "source": []})
+        for cell in cells:
+            cell |= {"source": "".join(cell["source"]).splitlines(True), "execution_count": 7}
+
+    edit_copy(done.folder / "notebooks" / "03_tiny.ipynb", save_as_jupyterlab)
+    (done.folder / "notebooks" / ".ipynb_checkpoints").mkdir()
+    assert done.run() == []
+
+
+def test_overwriting_keeps_only_what_the_user_has_edited(done):
+    (done.folder / "data" / "pairs.csv").write_text("mine")
+    edit_copy(done.folder / "notebooks" / "03_tiny.ipynb", lambda cells: cells.pop(1))
+    done.change("pixels", 2)
+    assert done.run(overwrite=True) == ALL
+    (place,) = done.folder.glob("replaced/*")
+    kept = [name for name in list_files(place) if not name.startswith("records/")]
+    assert kept == ["data/pairs.csv", "notebooks/03_tiny.ipynb"]
+
+
+def test_a_notebook_alone_stops_at_a_stale_result(done):
+    done.change("pixels", 2)
+    with pytest.raises(StudyError, match="run notebook 01"):
+        done.run("02")
+    done.change("pixels", 1)
+    assert done.run() == ["04"], "only the page had been withdrawn"
+
+
+def test_a_parameter_of_a_notebook_that_is_left_out_is_not_ignored(done):
+    with pytest.raises(StudyError, match="03 has not run with filter=none"):
+        done.run("04", {"filter": "none"})
+    assert done.run("03", {"filter": "none", "steps": 2}) == ["03"]
+    assert done.run("04", {"filter": "none"}) == ["04"]
+
+
+def test_parameters_of_the_user_get_their_declared_types(tiny):
+    write_notebook(tiny.notebook("09"), [], "assert (flag, rate) == (False, 0.5)")
+    declared = {"source": "flag: bool = True\nrate: float = 1.0"}
+    edit_copy(tiny.notebook("09"), lambda cells: cells[0].update(declared))
+    assert tiny.run("09", {"flag": "false", "rate": "0.5"}) == ["09"]
+
+
+@pytest.mark.parametrize(
+    ("options", "message"),
+    [
+        ({"only": "05"}, "choose from: 01"),
+        ({"parameters": {"colour": 1}}, "choose from: years"),
+        ({"parameters": {"steps": "many"}}, "steps=many"),
+        ({"parameters": {"filter": "sobol"}}, "sobel"),
+        ({"parameters": {"years": "2019 2023"}}, "in the catalog"),
+        ({"profile": "none"}, "smoke"),
+        ({"glacier": " "}, "glacier is empty"),
+        ({"source": "https://me:secret@archive.example/v1"}, "netrc"),
+        ({"cluster": "local:many"}, "local:N"),
+    ],
+)
+def test_a_bad_request_is_refused_and_leaves_no_folder(tiny, options, message):
+    with pytest.raises(FixableError, match=message) as error:
+        tiny.run(**options)
+    assert "secret" not in str(error.value) and not tiny.folder.exists()
+
+
+def test_unusable_notebooks_are_refused(tiny):
+    with pytest.raises(StudyError, match="would replace the notebooks"):
+        tiny.run(workspace=tiny.root)
+    copy = Path(shutil.copy(tiny.notebook("03"), tiny.root / "notebooks" / "03_tiny-Copy1.ipynb"))
+    with pytest.raises(StudyError, match="the same number"):
+        tiny.run()
+    copy.replace(tiny.notebook("05")).write_text("{")
+    with pytest.raises(StudyError, match="is no notebook"):
+        tiny.run()
+
+
+def test_unusable_folders_are_refused(tiny, monkeypatch):
+    with pytest.raises(StudyError, match="is a file"):
+        tiny.run(workspace=tiny.root / "catalog.yaml" / "run")
+    with locked(tiny.folder):
+        for call in (tiny.run, lambda: tiny.begin().save("mine", 1)):
+            with pytest.raises(StudyError, match="in use by another run"):
+                call()
+
+
+def test_a_read_only_study_opens_but_refuses_to_save(done, monkeypatch):
+    def open_read_only(path, flags, *arguments, **options):
+        if flags & (os.O_WRONLY | os.O_RDWR) and str(done.folder) in str(path):
+            raise OSError(errno.EROFS, os.strerror(errno.EROFS))
+        return usual(path, flags, *arguments, **options)
+
+    usual = os.open
+    monkeypatch.setattr(os, "open", open_read_only)
+    assert read_text_of(done.begin("05"), "history")
+    for call in (done.run, lambda: done.begin().save("mine", 1)):
+        with pytest.raises(StudyError, match="choose a writable folder"):
+            call()
+
+
+def test_a_long_training_needs_consent_only_if_it_would_run(tiny):
+    tiny.change("train_steps", 10**7)
+    with pytest.raises(StudyError, match="--train-on-cpu"):
+        tiny.run()
+    assert not (tiny.folder / "data").exists()
+    assert tiny.run("01") == ["01"]
+    assert tiny.run(train_on_cpu=True) == ALL[1:]
+    assert tiny.run() == []
+
+
+def test_results_go_below_the_current_folder_or_the_home(tiny, tmp_path, monkeypatch):
+    monkeypatch.chdir(tiny.root)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv("USERPROFILE", str(tmp_path))
+    tiny.run("01", workspace="", source="scenes/items.json")
+    assert (tiny.root / "runs" / "tiny-tiny-scenes" / "data" / "scenes.csv").exists()
+    assert tiny.by_hand("01", workspace="~/mine").folder == tmp_path / "mine"
+
+
+def test_an_executed_notebook_finds_its_catalog_and_spares_its_run(done, monkeypatch):
+    monkeypatch.chdir(done.folder / "notebooks")
+    monkeypatch.setenv("GDIV_CATALOG", "")
+    study = gdiv.open_study("tiny", "tiny", "../../scenes/items.json", "..", "05")
+    assert read_text_of(study, "history")
+    other = gdiv.open_study("synthetic", "smoke", "", "..", "02")
+    assert other.folder == done.root / "synthetic-smoke"
+
+
+def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
+    copy_notebooks(tmp_path)
+    first, *others = sorted(tmp_path.glob("*.ipynb"))
+    first.write_text("mine")
+    copy_notebooks(tmp_path)
+    assert len(others) == 8 and first.read_text() == "mine"
