@@ -7,9 +7,11 @@ from gdiv.base.errors import StudyError, listed
 from gdiv.catalog import load_catalog
 from gdiv.jobs import output_folder
 from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, holding
+from gdiv.jobs.replaced import Replaced
 from gdiv.study import upkeep
 from gdiv.study.earlier import list_earlier
 from gdiv.study.opening import choose_folder
+from gdiv.study.records import Folder
 
 #: Files of the plan and of the results in the folder of a region.
 PLAN = "plan.csv"
@@ -21,8 +23,8 @@ OUTLINE = "outline.geojson"
 #: Folder of the atlas, and its page. Further grids have the folders ``atlas.2`` and so on.
 ATLAS = "atlas"
 PAGE = "index.html"
-#: File of a glacier with the hashes of its group.
-GROUP = "group.json"
+#: The maker of the results of a glacier in their records, in place of the number of a notebook.
+MAKER = "region"
 
 
 def list_sheets(folder: Path) -> list[Path]:
@@ -69,7 +71,8 @@ def check_folder(folder: Path) -> None:
         for line in _state_faults(checked)
     )
 
-    lacks_summary = (folder / GROUP).exists() and not (folder / SUMMARY).exists()
+    is_glacier = Folder(Replaced(folder)).record("data/items.json").get("by") == MAKER
+    lacks_summary = is_glacier and not (folder / SUMMARY).exists()
     if lacks_summary or output_folder.is_unfinished(folder) or upkeep.is_unfinished(folder):
         raise StudyError(
             f"{folder} is unfinished: its command was interrupted, or is still running; repeat the "

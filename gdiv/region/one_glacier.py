@@ -3,15 +3,15 @@
 Its folder is that of a study, so the rule of `gdiv.study.records` decides what is repeated.
 """
 
-import json
+from functools import partial
+from pathlib import Path
 from typing import Any
 
 import xarray as xr
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_record
-from gdiv.base.installation import code_hash, environment
-from gdiv.base.safe_writing import encode_shapes, locked, write_json
+from gdiv.base.safe_writing import encode_shapes, write_json
 from gdiv.jobs.output_folder import CHECKSUMS
 from gdiv.jobs.outputs import Context
 from gdiv.jobs.solving import Solved, write_stack
@@ -19,17 +19,14 @@ from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.maps.field import Field
 from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
 from gdiv.maps.headline import find_headline
-from gdiv.region.folders import GROUP, OUTLINE, PRODUCTS, SUMMARY
-from gdiv.region.together import INPUTS, Complex
+from gdiv.region.folders import MAKER, OUTLINE, PRODUCTS, SUMMARY
+from gdiv.region.together import INPUTS, Complex, FetchedGroup
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.stack import STACK
 from gdiv.study.naming import Request
 from gdiv.study.opening import open_study, render_scenes, settle
 from gdiv.study.storage import choose_storage
-from gdiv.study.study import RUNNER, Runner, Study
-
-#: The maker of the results in their records, in place of the number of a notebook.
-MAKER = "region"
+from gdiv.study.study import Study
 
 
 def compute_glacier(
@@ -37,48 +34,38 @@ def compute_glacier(
 ) -> dict[str, Any]:
     """Compute the stack and the products of one glacier of some connected `ice`, unless fresh."""
     folder = ice.group.sites[key].folder
-    with locked(folder), environment(**{RUNNER: json.dumps(Runner())}):
-        study = open_study(key, profile, source, folder, MAKER)
-        results = study.results
-        settle(Request(key, source), profile, results)
-        choose_storage(folder, store)
-        if study.site.is_twin:
-            render_scenes(study)
-
-        # Every result is made of this file, so a change of a neighbour or of gdiv makes it stale.
-        study.use(*INPUTS)
-        with study.writing(GROUP) as path:
-            write_json(path, {"code": code_hash(), "glaciers": ice.group.hashes})
-        study.read_file(GROUP)
-
-        if results.find_fault(f"data/{STACK}.zarr") or _has_new_scenes(study, ice):
-            results.set_aside([SUMMARY])  # it marks a finished glacier
-            _solve(study, ice)
-        known: dict[str, str] = {}
-        if any(results.find_fault(name, known) for name in (SUMMARY, *_list_products(study))):
-            results.set_aside([SUMMARY])
-            _publish(study)
+    reopen = partial(open_study, key, profile, source, folder, MAKER)
+    study = reopen()
+    settle(Request(key, source), profile, study.results)
+    choose_storage(folder, store)
+    if study.site.is_twin:
+        render_scenes(study)
+    if not _is_solved(reopen(), ice.group):  # what it reads is no input of the next results
+        study.results.set_aside([SUMMARY])  # which marks a finished glacier
+        _solve(study, ice)
+    if study.results.find_fault(SUMMARY):
+        study.results.set_aside([SUMMARY])
+        _publish(study)
     return read_record(folder / SUMMARY)
 
 
-def _has_new_scenes(study: Study, ice: Complex) -> bool:
-    """Ask an archive for scenes that a result lacks; without an answer, the result stays."""
-    if study.source.kind != "stac":
+def _is_solved(study: Study, group: FetchedGroup) -> bool:
+    """Check that the stack is fresh, is of this group, and has all scenes of its archive."""
+    if study.results.find_fault(f"data/{STACK}.zarr"):
+        return False
+    if study.open("masks").attrs.get("group") != group.hash:
         return False
     try:
-        found = {item.get("id") for item in ice.group.items}
-    except FixableError:
-        return False
-    return not found <= {item.get("id") for item in study.open("items")}
+        found = {item.get("id") for item in group.items}
+    except FixableError:  # without an answer, the result stays
+        return True
+    return found <= {item.get("id") for item in study.open("items")}
 
 
 def _solve(study: Study, ice: Complex) -> None:
+    study.use(*INPUTS)
     for name, result in ice.solve(study.site.key).items():
         study.save(name, result)
-
-
-def _list_products(study: Study) -> list[str]:
-    return [name for name in study.results.records() if name.startswith(f"{PRODUCTS}/")]
 
 
 def _publish(study: Study) -> None:
@@ -96,12 +83,16 @@ def _publish(study: Study) -> None:
         f"{study.site.key}-{STACK}",
         {OUTLINE: encode_shapes(outline, "GeoJSON", "outline")},
     )
+
+    # The summary is made of all products, so that damage to any of them makes it stale.
+    results, record = study.results, study.make_record(SUMMARY)
     files = [f"{PRODUCTS}/{name}" for name in (*written, CHECKSUMS)]
-    study.results.set_aside(name for name in _list_products(study) if name not in files)
+    results.set_aside(n for n in results.records() if n.startswith(PRODUCTS) and n not in files)
     for file in files:
-        study.results.note(file, study.make_record(file))
-    with study.writing(SUMMARY) as path:
-        write_json(path, _summarise(study, product, masks.glacier))
+        results.note(file, record)
+    record["results"] |= {file: results.record(file)["hash"] for file in files}
+    with results.writing(SUMMARY, record) as path:
+        write_json(Path(str(path)), _summarise(study, product, masks.glacier))
 
 
 def _describe_stack(study: Study, product: xr.Dataset, background: xr.DataArray) -> Context:

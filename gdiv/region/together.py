@@ -11,6 +11,7 @@ import xarray as xr
 
 from gdiv.base.errors import SceneError, listed
 from gdiv.base.hashes import hash_values
+from gdiv.base.installation import code_hash
 from gdiv.base.parallel import load_in_task
 from gdiv.jobs.outputs import Context
 from gdiv.jobs.solving import remove_checkpoints, solve_into, with_background
@@ -34,9 +35,10 @@ class FetchedGroup(Group):
     """A group whose pixels are fetched when the first of its glaciers needs them."""
 
     @cached_property
-    def hashes(self) -> dict[str, str]:
-        """Hash of the inputs of each glacier; the choice of scenes depends on all of them."""
-        return {key: hash_values(*map(site.hash_input, INPUTS)) for key, site in self.sites.items()}
+    def hash(self) -> str:
+        """Hash of gdiv and of the inputs of all glaciers, on which the choice of scenes depends."""
+        inputs = {key: list(map(site.hash_input, INPUTS)) for key, site in self.sites.items()}
+        return hash_values(code_hash(), inputs)
 
     @cached_property
     def _fetched(self) -> xr.Dataset | SceneError:
@@ -108,6 +110,7 @@ class Complex:
             )
         background = with_background(Context(), cube)
         image = ("y", "x"), background.image, {"date": background.image_date}
+        masks = cube[["glacier", "stable"]].assign(background=image)
         table = self.group.scenes.table.copy()
         is_beside = (table.verdict == "use") & ~table.id.isin(cube.scene.values.tolist())
         table.loc[is_beside, ["verdict", "reason"]] = "drop", NO_ICE
@@ -117,7 +120,7 @@ class Complex:
             "items": self.group.items,  # first, because they mark the others as synthetic
             "scenes": table,
             "cube": select_clear(self.group.scenes.open_with_clouds(used).isel(y=y, x=x)),
-            "masks": cube[["glacier", "stable"]].assign(background=image),
+            "masks": masks.assign_attrs(group=self.group.hash),
             "stack": velocity.assign_attrs(scenes=" ".join(cube.scene.values.tolist())),
         }
 
