@@ -4,7 +4,6 @@ import shlex
 from pathlib import Path
 
 from gdiv.base.errors import InputError
-from gdiv.checks.real_sample import NOTE, STAKES, write_real_sample
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
 
@@ -26,10 +25,16 @@ def provide_sample(folder: Path, stack: bool, real: str | None) -> None:
     """Write a pair, a `stack` or a `real` glacier, and print the command for its velocity."""
     if real is None:
         _render_sample(folder, stack)
-        return
-    if stack:
+    elif stack:
         raise InputError("--real writes a stack of its own; omit --stack")
-    folder = write_real_sample(real.lower(), folder)
+    else:
+        _download_sample(real, folder)
+
+
+def _download_sample(glacier: str, parent: Path) -> None:
+    from gdiv.checks.real_sample import NOTE, STAKES, write_real_sample  # slow to import
+
+    folder = write_real_sample(glacier.lower(), parent)
     scenes, name = len(list(folder.glob("*.tif"))), _quote(folder)
     surveys = " and GPS surveys" if (folder / STAKES).exists() else ""
     print(f"{name} has {scenes} real scenes with an outline{surveys}; credit and terms: {NOTE}")

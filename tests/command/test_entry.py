@@ -171,7 +171,8 @@ main(["sources"])
 
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["sample", "notebooks"])
-def test_a_full_disk_leaves_no_cut_file(command, tmp_path, capsys):
+def test_a_full_disk_leaves_no_cut_file(command, tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)  # the limit would cut these files too
     with limited_files(2000):
         assert main([command, str(tmp_path)]) == 1
     assert "the disk is full" in capsys.readouterr().err and not list(tmp_path.iterdir())
