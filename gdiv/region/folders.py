@@ -35,9 +35,12 @@ def list_sheets(folder: Path) -> list[Path]:
 
 def _list_studies(folder: Path) -> list[Path]:
     """List the folder if it is a study, or else the glaciers of its region."""
+    if not folder.is_dir():
+        return []
     if upkeep.is_study(folder):
         return [folder]
-    return sorted(filter(upkeep.is_study, folder.iterdir())) if (folder / PLAN).exists() else []
+    parts = folder.iterdir() if (folder / PLAN).exists() else []
+    return sorted(part for part in parts if part.is_dir() and upkeep.is_study(part))
 
 
 def find_folder(glacier: str, profile: str, source: str, output: str) -> Path:
@@ -48,9 +51,9 @@ def find_folder(glacier: str, profile: str, source: str, output: str) -> Path:
     if has_results and glacier not in catalog.glaciers:
         return given.resolve()
     run = choose_folder(glacier, profile, source, output)
-    if output or upkeep.is_study(run):
+    if run.is_dir() and (output or upkeep.is_study(run)):
         return run
-    if given.is_dir():
+    if given.is_dir() and not output:
         return given.resolve()
     raise StudyError(
         f"{glacier} is not a folder, and has no run in {run}; name a folder with results, or "

@@ -35,7 +35,7 @@ from gdiv.scenes import choose
         (["run", "synthetic", "--source", "https://"], ["https://", "has no host"]),
         (
             ["clean", "synthetic", "--workspace", "nowhere"],
-            ["nowhere", "not a run folder"],
+            ["nowhere", "has no run"],
         ),
     ],
 )
