@@ -13,7 +13,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from gdiv.base.files import Location, read_record
+from gdiv.base.files import ZARR_ROOT, Location, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.base.hashes import Measure, describe_damage, hash_values, measure
 from gdiv.base.safe_writing import publish, remove, write_json
@@ -29,6 +29,8 @@ RECORDS, UNFINISHED = "records", "unfinished"
 PAGE, CLAIMS = ANSWERS = "index.html", "claims.json"
 #: File that describes a glacier outside the catalog.
 DESCRIPTION = "glacier.json"
+#: Remedies for a stale result that is not of a notebook, by its maker.
+ADVICE = {"": "save it again", "region": "repeat gdiv region"}
 #: End of a recorded hash, which no content has, if the result cannot be read.
 DAMAGED = "damaged"
 
@@ -88,7 +90,7 @@ class Folder:
                     f"{name} is unfinished, of an earlier release, or was not stored by "
                     "study.save; run the notebooks from 01"
                 )
-            advice = f"run notebook {record['by']} again" if record["by"] else "save it again"
+            advice = ADVICE.get(record["by"], f"run notebook {record['by']} again")
 
             # 1. An earlier result that is stale comes first.
             hashes = {earlier: self.record(earlier).get("hash") for earlier in record["results"]}
@@ -179,6 +181,8 @@ class Folder:
             is_discarded = self.replaced.overwrite and not self.find_damage(name)
             replaced = Replaced(self.path, is_discarded, self.replaced.name)
             storage = open_storage(self.path) if is_dataset(name) else None
+            if storage and not (self.locate(name) / ZARR_ROOT).exists():
+                remove(self.locate(name))  # the rest of a copy that was killed
             if replaced.set_aside([Path(name).name if storage else name], storage):
                 self.describe_place()
                 if record:  # for `gdiv clean`; no input can be checked there

@@ -44,7 +44,7 @@ def bucket(emulator, monkeypatch, request):
     files.rm(url, recursive=True)
 
 
-@pytest.fixture(params=[pytest.param("s3", marks=[pytest.mark.slow, pytest.mark.push]), "folder"])
+@pytest.fixture(params=[pytest.param("s3", marks=pytest.mark.slow), "folder"])
 def store(request, tmp_path):
     return (
         f"{request.getfixturevalue('bucket')}/run" if request.param == "s3" else f"{tmp_path}/all"
@@ -83,6 +83,7 @@ def test_cleaning_removes_a_store_unless_the_user_has_a_dataset_there(tiny, stor
 
 
 @pytest.mark.slow
+@pytest.mark.push
 def test_workers_write_and_read_an_object_store(bucket, tiny):
     tiny.run("01", store=f"{bucket}/run")
     with LocalCluster(n_workers=1, dashboard_address=":0") as cluster, Client(cluster):
