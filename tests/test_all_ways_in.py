@@ -198,7 +198,7 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, framed, monkeypatch):
     Path("study.yaml").write_text(yaml.safe_dump(catalog), encoding="utf-8")
     monkeypatch.setenv(OWN_CATALOG, "study.yaml")
     source = f"earth-search@{scenes.url}"
-    options = ["--profile", "full", "--source", source, "-o", "study", "--only", "01,02,05"]
+    options = ["--profile", "full", "--source", source, "-o", "study", "--only", "01,02,03,05"]
     assert main(["run", "ice", *options]) == 0
     study = gdiv.open_study("ice", "full", source, "study")
     gdiv.publish_maps(study, {"stack": study.open("stack")})
