@@ -13,10 +13,10 @@ from known_flow import CENTRE, make_channel, make_flow, point, with_years
 from yearly_maps import with_time_axis
 
 from gdiv.figures.report_contents import COMPANIONS
-from gdiv.maps.rounding import format_value
 from gdiv.jobs.output_folder import check_outputs
 from gdiv.jobs.outputs import Context, save_product
 from gdiv.jobs.replaced import Replaced
+from gdiv.maps.rounding import format_value
 
 pytestmark = pytest.mark.slow
 TEXT = "Glacier d'Été </script><i>A & B</i> $name $\\x$"

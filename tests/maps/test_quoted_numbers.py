@@ -8,13 +8,13 @@ import xarray as xr
 from known_flow import line, make_channel, point, with_years
 
 import gdiv
+from gdiv.jobs.output_folder import write_outputs
+from gdiv.jobs.replaced import Replaced
 from gdiv.maps.field import Field
 from gdiv.maps.flags import DOUBTS, FLAGS, share_flagged
 from gdiv.maps.headline import find_headline
 from gdiv.stack.statement import Errors, with_change
 from gdiv.stack.verdict import give_verdict
-from gdiv.jobs.output_folder import write_outputs
-from gdiv.jobs.replaced import Replaced
 
 GATE = line((0, -450), (0, 450))
 FLUX = 0.9 * 40 * 600 * 100

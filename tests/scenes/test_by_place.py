@@ -7,9 +7,9 @@ from small_world import write_scenes
 
 from gdiv.base.errors import SceneError
 from gdiv.catalog import Season, load_catalog
+from gdiv.jobs.glacier_plan import plan_glacier
 from gdiv.scenes.by_place import grid_of_items, recent_years
 from gdiv.scenes.grid import same_zone, study_grid
-from gdiv.jobs.glacier_plan import plan_glacier
 
 
 @pytest.mark.slow

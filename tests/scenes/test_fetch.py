@@ -14,10 +14,10 @@ import shapely
 from small_world import locate, write_scene, write_scenes
 
 from gdiv.base.errors import LIMITS, LimitError
-from gdiv.scenes import fetch
-from gdiv.scenes.fetch import CacheError
 from gdiv.jobs.by_name import load_planned, open_glacier
 from gdiv.jobs.glacier_plan import plan_glacier
+from gdiv.scenes import fetch
+from gdiv.scenes.fetch import CacheError
 
 pytestmark = pytest.mark.slow
 ZONGO = "16-00001"

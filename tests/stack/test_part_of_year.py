@@ -6,12 +6,12 @@ import rasterio
 from two_layers import make_cube
 
 import gdiv
+from gdiv.jobs.solving import Solved
 from gdiv.maps.periods import state_part_of_year
 from gdiv.maps.years import select_year
 from gdiv.scenes.season_names import name_seasons
 from gdiv.stack.seasons import find_spans, name_part_of_year
 from gdiv.stack.summary import format_stack
-from gdiv.jobs.solving import Solved
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 

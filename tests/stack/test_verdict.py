@@ -9,10 +9,10 @@ from passing_things import crowded_dates
 from two_layers import make_cube
 
 import gdiv
+from gdiv.jobs.solving import solve_into
 from gdiv.maps.flags import FLAGS, has_flag, is_trusted
 from gdiv.stack.summary import format_stack
 from gdiv.stack.verdict import give_verdict
-from gdiv.jobs.solving import solve_into
 
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
