@@ -12,7 +12,9 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.base.errors import counted
 from gdiv.base.formats import with_scene_ids
+from gdiv.base.parallel import showing_progress
 from gdiv.catalog import Chain
 from gdiv.paper.displacement import match_pairs
 from gdiv.paper.horn_schunck import solve_horn_schunck
@@ -44,7 +46,8 @@ def screen_pairs(cube: xr.Dataset, ice: Mask, pairs: pd.DataFrame, chain: Chain)
         return pairs
     plain = Chain(mask="before")
     matched = match_pairs(prepare_images(cube, ice, plain), pairs, plain, _match_quickly, ice)
-    shown = matched.quality.sum(("y", "x")).values
+    with showing_progress(f"texture of {counted(len(pairs), 'pair')}"):
+        shown = matched.quality.sum(("y", "x")).values
     return pairs[shown >= chain.min_texture * shown.max()].reset_index(drop=True)
 
 
