@@ -89,6 +89,11 @@ def locking(folder: Path) -> AbstractContextManager[None]:
 class Study:
     """One run of the study, from `gdiv.open_study`.
 
+    Parameters
+    ----------
+    site, profile, profile_key, notebook : object
+        As `gdiv.open_study` resolves them from its arguments.
+
     Attributes
     ----------
     folder : pathlib.Path

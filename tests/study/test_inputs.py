@@ -8,6 +8,7 @@ import geopandas as gpd
 import numpy as np
 import pytest
 import shapely
+import xarray as xr
 import yaml
 from papermill.cli import _resolve_type as as_typed
 from rasters import write_geotiff
@@ -168,3 +169,17 @@ def test_only_a_long_training_on_the_cpu_needs_consent(tiny, monkeypatch):
             study.device("false", **given)
     monkeypatch.setattr("gdiv.raft.device.choose_device", lambda: "cuda")
     assert study.device(steps=10**7) == "cuda"
+
+
+@pytest.mark.filterwarnings("ignore:the ice or the scenes do not suffice")
+def test_a_glacier_of_500_by_200_metres_has_tiles_for_the_demo():
+    ice = np.pad(np.ones((20, 50), bool), 40)
+    images = xr.Dataset({"reflectance": (("scene", "y", "x"), np.ones((2, *ice.shape)))})
+    flow = ("pair", "y", "x"), np.where(ice, 1.0, np.nan)[None]
+    scenes = {"reference": ("pair", ["a"]), "secondary": ("pair", ["b"])}
+    labels = xr.Dataset({"u": flow, "v": flow, "quality": flow, "shift_x": 0, "shift_y": 0}, scenes)
+    demo = load_catalog().profiles["demo"]
+    tiles = gdiv.cut_tiles(
+        images.assign_coords(scene=["a", "b"]), labels, ice, demo.chain, demo.tile
+    )
+    assert all(len(each) for each in tiles.values())

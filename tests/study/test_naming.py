@@ -62,6 +62,14 @@ def test_files_of_the_user_stay_in_use_for_other_years(begin, name):
     assert {name, "stakes.csv"} <= set(clean_study(study.folder))
 
 
+def test_a_stake_of_the_last_year_is_a_site(begin):
+    study = begin()
+    point = study.outline().representative_point().to_crs(4326).iloc[0]
+    rows = f"name,year,speed,lon,lat\nA,2021,40,{point.x},{point.y}"
+    (study.folder / "stakes.csv").write_text(rows)
+    assert 2021 not in study.glacier.years.validation and study.sites().speed.tolist() == [40]
+
+
 def test_other_years_outdate_the_results_which_open_with_their_own_years(begin):
     first = begin()
     first.save("scenes", table(""))

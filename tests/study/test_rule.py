@@ -43,6 +43,13 @@ def test_the_first_notebook_to_repeat_is_named_until_none_is_left(done, name, fi
     assert read_kept(done, "history") == [before]
 
 
+def test_other_years_in_the_catalog_stop_the_last_notebook(done):
+    path = done.root / "catalog.yaml"
+    path.write_text(path.read_text().replace("2020", "2019"))
+    with pytest.raises(StudyError, match="'glacier' has changed; run notebook 01"):
+        done.by_hand("04")
+
+
 def test_an_equal_repetition_and_an_undone_change_outdate_nothing(done):
     done.change("country", 2)
     done.change("pixels", 2)

@@ -45,7 +45,12 @@ def test_the_page_the_claims_and_the_products_state_one_answer(smoke):
     at_stakes = claims["means.stack.at_stakes"]["value"]
     assert at_stakes == pytest.approx(read_scores(smoke).at_stakes["stack"])
     page = (smoke / "index.html").read_text(encoding="utf-8")
-    assert f"{at_stakes:.1f}" in page and "synthetic" in page and "JupyterLab" in page
+    assert (
+        f"{at_stakes:.1f}" in page
+        and "synthetic" in page
+        and "Trust HTML" in page
+        and "file browser" in page
+    )
     links = re.findall(r'<a href="(?!http|#|data:)([^"]+)"', page)
     assert links and all((smoke / link).exists() for link in links)
 
