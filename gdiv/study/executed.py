@@ -14,7 +14,7 @@ from gdiv.base.safe_writing import write_json
 
 #: Link from a stored notebook to a page or a published notebook of the repository.
 PAGE_LINK = re.compile(
-    r"\[(?P<text>[^\]]+)\]\((\.\./)+(?P<page>[^)]+\.md(#[\w-]+)?|results/[^)]+\.ipynb)\)"
+    r"\[(?P<text>[^\]]+)\]\((\.\./)+(?P<page>[^)]+\.md(#[\w-]+)?|(results/|notebooks/08)[^)]+\.ipynb)\)"
 )
 #: Row of a stored notebook that links to its published copy, whose outputs are of another run.
 PUBLISHED_ROW = re.compile(r"^\| with outputs \|.*\n", re.MULTILINE)
@@ -35,6 +35,9 @@ def prepare_copy(path: Path, folder: Path) -> None:
     if not notebook:
         return
     merge_parameters(notebook)
+    for cell in notebook["cells"]:  # a run has no copy of notebook 08, unless it is asked for
+        if cell["cell_type"] == "markdown":
+            cell["source"] = "".join(cell["source"]).replace("](08_", "](../notebooks/08_")
     adapt_links(notebook, folder / "notebooks")
     labels = _folder_labels(folder)
     for cell in notebook["cells"]:

@@ -164,7 +164,13 @@ def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
     if not site.is_twin:  # which draws its own
         site.require_outline()
     site.read_stakes()  # a fault in the user's table must not wait for the last notebook
+    claim(request, profile, folder)
+    return site
 
+
+def claim(request: naming.Request, profile: str, folder: Folder) -> None:
+    """Set the results of an earlier release aside, and note the arguments that open the study."""
+    _check_format(folder.path)
     if outputs := earlier.list_earlier(folder.path):
         folder.set_aside([*outputs, *earlier.BOOKKEEPING])
         print(f"the results of an earlier release are kept in {folder.replaced.place}")
@@ -177,7 +183,6 @@ def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
         "catalog": relative(catalog, folder.path) if catalog else "",
     }
     write_json(folder.path / ARGUMENTS, arguments)
-    return site
 
 
 def _check_format(folder: Path) -> None:

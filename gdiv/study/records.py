@@ -30,7 +30,7 @@ PAGE, CLAIMS = ANSWERS = "index.html", "claims.json"
 #: File that describes a glacier outside the catalog.
 DESCRIPTION = "glacier.json"
 #: Remedies for a stale result that is not of a notebook, by its maker.
-ADVICE = {"": "save it again", "region": "repeat gdiv region"}
+ADVICE = {"": "save it again", "region": "repeat gdiv region", "gdiv run": "repeat gdiv run"}
 #: End of a recorded hash, which no content has, if the result cannot be read.
 DAMAGED = "damaged"
 
@@ -90,7 +90,8 @@ class Folder:
                     f"{name} is unfinished, of an earlier release, or was not stored by "
                     "study.save; run the notebooks from 01"
                 )
-            advice = ADVICE.get(record["by"], f"run notebook {record['by']} again")
+            maker = "gdiv run" if name.endswith(".ipynb") else record["by"]
+            advice = ADVICE.get(maker, f"run notebook {maker} again")
 
             # 1. An earlier result that is stale comes first.
             hashes = {earlier: self.record(earlier).get("hash") for earlier in record["results"]}

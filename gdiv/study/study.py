@@ -350,7 +350,7 @@ class Study:
         if file is None:
             maker = next((number for number, names in MAKERS.items() if name in names), "")
             advice = f"run the notebooks up to {maker} first" if maker else "check its name"
-            raise StudyError(f"{self.folder} has no result {name!r}; {advice}")
+            raise StudyError(f"the run {self.folder.name} has no result {name!r}; {advice}")
         if record := self._check(file):
             self._opened.setdefault(file, record["hash"])
             self._tell_runner()

@@ -164,3 +164,10 @@ def test_links_of_a_copy_lead_to_the_checkout(folder, expected, tmp_path, monkey
     cell = {"cell_type": "markdown", "source": "[scores](../docs/results.md)"}
     executed.adapt_links({"cells": [cell]}, tmp_path / folder)
     assert cell["source"] == expected
+
+
+def test_a_copy_does_not_link_to_a_notebook_that_the_run_lacks(tmp_path):
+    cell = {"cell_type": "markdown", "source": "[08](08_experiments.ipynb)"}
+    (tmp_path / "copy").write_text(json.dumps({"cells": [cell], "metadata": {}}))
+    executed.prepare_copy(tmp_path / "copy", tmp_path)
+    assert "`notebooks/08_experiments.ipynb` in the repository" in (tmp_path / "copy").read_text()
