@@ -130,7 +130,7 @@ def test_an_interrupted_glacier_is_solved_only_once(steps, monkeypatch):
 def test_an_edited_outline_is_reported_and_solved_again(steps, capsys):
     before = (GLACIER / "products" / "v.tif").read_bytes()
     ice = gpd.read_file(ENTRY["outline"]).to_crs(32632)
-    ice.assign(geometry=ice.buffer(-100)).to_crs(4326).to_file(ENTRY["outline"])
+    ice.assign(geometry=ice.buffer(10)).to_crs(4326).to_file(ENTRY["outline"])
     assert check() == 1 and "'outline' has changed" in capsys.readouterr().err
     assert run() == 0 == check() and steps == ["_solve", "_publish"]
     assert [path.read_bytes() for path in GLACIER.glob("replaced/*/products/v.tif")] == [before]
