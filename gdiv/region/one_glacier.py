@@ -24,7 +24,7 @@ from gdiv.region.together import INPUTS, Complex, FetchedGroup
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.stack import STACK
 from gdiv.study.naming import Request
-from gdiv.study.opening import open_study, render_scenes, settle
+from gdiv.study.opening import claim, open_study, render_scenes
 from gdiv.study.storage import choose_storage
 from gdiv.study.study import Study
 
@@ -36,7 +36,7 @@ def compute_glacier(
     folder = ice.group.sites[key].folder
     reopen = partial(open_study, key, profile, source, folder, MAKER)
     study = reopen()
-    settle(Request(key, source), profile, study.results)
+    claim(Request(key, source), profile, study.results)
     choose_storage(folder, store)
     if study.site.is_twin:
         render_scenes(study)
