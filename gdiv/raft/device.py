@@ -66,6 +66,17 @@ def one_thread_on_mps() -> AbstractContextManager[object]:
     return _MPS if os.environ.get(DEVICE_VARIABLE) == "mps" else nullcontext()
 
 
+@contextmanager
+def one_thread() -> Iterator[None]:
+    """Let PyTorch compute with one thread within a block."""
+    threads = torch.get_num_threads()
+    torch.set_num_threads(1)
+    try:
+        yield
+    finally:
+        torch.set_num_threads(threads)
+
+
 def on_fastest_device(network: Module) -> Module:
     """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
     if not next(network.parameters()).is_cpu or (device := choose_device()) == "cpu":

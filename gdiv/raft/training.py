@@ -16,6 +16,7 @@ import math
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import nullcontext
 from copy import deepcopy
 from dataclasses import dataclass
 from pathlib import Path
@@ -29,7 +30,7 @@ from tqdm import tqdm
 from gdiv.base.home import expand_home
 from gdiv.pixels.arrays import Series
 from gdiv.pixels.tensors import stays_inside
-from gdiv.raft.device import choose_device, supports_bfloat16
+from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
 from gdiv.raft.optimiser import Muon, load_checkpoint, read_progress, set_aside, write_checkpoint
 from gdiv.raft.weights import check_runnable
 
@@ -45,6 +46,9 @@ SUM_ROUNDING, LOSS_ROUNDING = 1e-5, 1e-3
 RATES = {"narrow": 2e-3, "paper": 5e-4}
 #: Points of a learning curve.
 VALIDATIONS = 25
+#: Product of the weights and the pixels of a batch below which more threads only wait for each
+#: other. The trainings of the demo are five times smaller.
+SMALL_STEP = 1e10
 #: Inputs of a network, and their target.
 Batch: TypeAlias = tuple[Any, torch.Tensor]
 
@@ -161,7 +165,10 @@ class Training:
         self._draw = draw
         self._config = config
         self._validation = [default_collate([sample]) for sample in validation]
-        _check_samples(network, self._draw_batch(0), self._validation)
+        first = self._draw_batch(0)
+        _check_samples(network, first, self._validation)
+        weights = sum(each.numel() for each in network.parameters())
+        self._is_small = weights * first[1][:, 0].numel() < SMALL_STEP
 
         self._title = title
         self._device = device or choose_device()
@@ -195,7 +202,10 @@ class Training:
         self.network.train()
         self._saved = time.monotonic()
         options = {"unit": "step", "mininterval": 1, "file": sys.stdout, "disable": not self._title}
-        with tqdm(desc=self._title, total=steps, initial=self.step, **options) as bar:
+        with (
+            one_thread() if self._is_small else nullcontext(),
+            tqdm(desc=self._title, total=steps, initial=self.step, **options) as bar,
+        ):
             while self.step < steps:
                 began = time.process_time()
                 batch = self._batch = self._draw_batch(self.step)

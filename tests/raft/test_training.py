@@ -240,3 +240,18 @@ def test_the_loss_ignores_pixels_without_a_label():
     assert float(sequence_loss([flow], truth, valid)) == pytest.approx(2)
     assert float(sequence_loss([flow, flow], truth, valid, gamma=0.5)) == pytest.approx(3)
     assert float(sequence_loss([flow], truth)) == pytest.approx(2)
+
+
+@pytest.mark.parametrize(("small_step", "expected"), [(loop.SMALL_STEP, 1), (0, 2)])
+def test_only_a_small_training_takes_one_thread_and_gives_the_others_back(
+    monkeypatch, small_step, expected
+):
+    monkeypatch.setattr(loop, "SMALL_STEP", small_step)
+    before, used = torch.get_num_threads(), set()
+    torch.set_num_threads(2)
+    try:
+        training = Training(new_network(), DRAW, replace(SHORT, steps=1))
+        learn(training, lambda *given: used.add(torch.get_num_threads()) or sequence_loss(*given))
+        assert (used, torch.get_num_threads()) == ({expected}, 2)
+    finally:
+        torch.set_num_threads(before)
