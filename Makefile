@@ -11,8 +11,8 @@ RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 help:  ## list the commands
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
 
-# Short trainings; binder/demo has the same options.
-STORY := -p steps=300 -p joint_steps=200
+# Few pairs, short trainings and a small test; binder/demo has the same options.
+STORY := -p max_pairs=4 -p steps=200 -p joint_steps=200 -p test_side=320
 study: $(ENV)/study.ready  ## run the study on the synthetic valley glacier
 	$(RUN)/gdiv run synthetic $(STORY) $(OPTIONS)
 

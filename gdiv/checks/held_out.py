@@ -127,16 +127,15 @@ def _average(images: Image | list[Image]) -> Image:
 
 def _carry(image: Image, motion: Flow) -> Image:
     """Move an image to the right and down, by pixels."""
-    rows, columns = np.indices(image.shape, np.float32, sparse=True)
-    origins = np.broadcast_arrays(columns - motion[0], rows - motion[1])
-    x, y = (np.array(each, np.float32) for each in origins)
+    rows, columns = np.indices(image.shape, np.float32)
+    x, y = (columns - motion[0]).astype(np.float32), (rows - motion[1]).astype(np.float32)
     return np.asarray(cv2.remap(image, x, y, cv2.INTER_CUBIC, borderValue=np.nan), np.float32)
 
 
-def _remove(values: Series, pattern: Series) -> Series:
+def _remove(values: Image, pattern: Image) -> Series:
     """Subtract the multiple of a pattern that fits some values best."""
-    values, pattern = values.astype(float), pattern.astype(float)
-    return values - pattern * (values @ pattern) / max(pattern @ pattern, 1e-12)
+    exact, basis = values.astype(float), pattern.astype(float)
+    return exact - basis * float(exact @ basis) / max(float(basis @ basis), 1e-12)
 
 
 def make_false_glacier(cube: xr.Dataset, masks: xr.Dataset) -> xr.Dataset | None:

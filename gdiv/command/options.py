@@ -4,13 +4,14 @@ import os
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, TypeAlias
 
 import click
 
 from gdiv.base.home import expand_home
 from gdiv.base.installation import OWN_CATALOG
 
+Decorator: TypeAlias = Callable[[Callable[..., None]], Callable[..., None]]
 NUMBER = r"[-+]?\d+(\.\d*)?"
 #: One year or several, as in 2019-2023.
 YEARS = r"\d{4}([-–:, ]+\d{4})*,?"
@@ -49,26 +50,26 @@ def _use_catalog(_: click.Context, __: click.Parameter, file: str | None) -> Non
         os.environ[OWN_CATALOG] = expand_home(file)  # the notebooks' kernels inherit it
 
 
-def text(option: str, metavar: str, meaning: str, default: str = "") -> Any:
+def text(option: str, metavar: str, meaning: str, default: str = "") -> Decorator:
     """Declare an option with a text."""
     shown = {"metavar": metavar, "help": meaning, "show_default": bool(default)}
     return click.option(*option.split(), default=default, **shown)  # type: ignore[arg-type]
 
 
-def number(option: str, metavar: str, meaning: str, default: float | None = None) -> Any:
-    """Declare an option with a number, which is whole if its default is."""
-    kind = int if isinstance(default, int) else float
+def number(option: str, metavar: str, meaning: str, default: float | None = None) -> Decorator:
+    """Declare an option with a number, of the type of its default."""
+    kind = float if default is None else type(default)
     return click.option(
         option, type=kind, default=default, show_default=True, metavar=metavar, help=meaning
     )
 
 
-def flag(option: str, meaning: str) -> Any:
+def flag(option: str, meaning: str) -> Decorator:
     """Declare an option without a value."""
     return click.option(option, is_flag=True, help=meaning)
 
 
-def years(meaning: str) -> Any:
+def years(meaning: str) -> Decorator:
     """Declare the option of the first and the last season."""
     return click.option("--years", callback=_read_years, metavar="FIRST LAST", help=meaning)
 

@@ -1,8 +1,9 @@
 """The answer of a study, as ``index.html``, as ``claims.json`` and as text for a terminal."""
 
 import json
+from itertools import zip_longest
 from pathlib import Path
-from textwrap import fill
+from textwrap import fill, wrap
 from typing import Any
 
 import pandas as pd
@@ -53,8 +54,8 @@ ANSWER = {
     "is_stack": ("1", "1 if it is the stack, and 0 if the study has none"),
     "is_seasonal": ("1", "1 if its speeds are those of a part of the year"),
 }
-#: Characters of a line in the terminal.
-WIDTH = 100
+#: Characters of a line in the terminal, and of a heading there.
+WIDTH, HEADING = 100, 9
 
 
 def publish_page(study: Study, scores: pd.DataFrame, picture: bytes | None = None) -> str:
@@ -155,6 +156,15 @@ def state_answer(folder: Path) -> str:
     return " ".join([QUOTE, f"In it, {speed}.", *doubt, OTHERS])
 
 
+def _arrange_for_terminal(table: pd.DataFrame) -> str:
+    """Wrap the headings of the main scores, and leave out their intervals."""
+    columns = [name for name in table if "that ice" not in name and "labels" not in name]
+    cells = table[columns].map(lambda cell: cell.partition(" ")[0])
+    headings = zip_longest(*(wrap(name, HEADING) for name in columns), fillvalue="")
+    cells.columns = pd.MultiIndex.from_arrays(list(headings))
+    return cells.to_string(sparsify=False)
+
+
 def summarise_study(folder: Path) -> str:
     """State the scores, the warnings and the answer for a terminal; empty without a fresh page."""
     if not (folder / PAGE).exists() or not (folder / "data" / "scores.csv").exists():
@@ -162,4 +172,4 @@ def summarise_study(folder: Path) -> str:
     table = format_scores(read_result(folder / "data" / "scores.csv").set_index("method"))
     notes = read_record(folder / STACK / "summary.json").get("notes", [])
     texts = [*(f"note: {note}" for note in notes), state_answer(folder)]
-    return "\n\n".join([table.T.to_string(), *(fill(text, WIDTH) for text in texts)])
+    return "\n\n".join([_arrange_for_terminal(table), *(fill(text, WIDTH) for text in texts)])

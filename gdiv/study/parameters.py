@@ -16,6 +16,7 @@ OTHERS: dict[str, Any] = {
     "packed": bool,
     "train_on_cpu": bool,
     "pair": NonNegativeInt,
+    "test_side": Annotated[int, Field(ge=64)],
     "seeds": Annotated[int, Field(ge=2)],
 }
 #: Annotations of a user's own parameters to which text is converted.

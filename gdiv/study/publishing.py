@@ -65,7 +65,7 @@ def publish_maps(study: Study, maps: Mapping[str, xr.Dataset], packed: bool = Fa
             if method == "stack":
                 write_stack(*_describe_stack(study, product), replaced, identifier)
             else:
-                token = hash_values(study.make_record(""), packed)
+                token = hash_values(study.make_record("")["results"], product.attrs, packed)
                 write_outputs(replaced, _plan_files(product, identifier, packed), token)
     remove_checkpoints(study.folder)
 

@@ -120,12 +120,12 @@ def format_scores(scores: pd.DataFrame) -> pd.DataFrame:
         if score in scores and scores[score].notna().any():
             ends = scores.reindex(columns=[score, f"{score}_low", f"{score}_high"]).to_numpy(float)
             columns[f"{heading} ({unit})" if unit else heading] = [
-                _format(*row, unit) for row in ends
+                _format(unit, *row) for row in ends
             ]
     return pd.DataFrame(columns, [method_label(str(name)) for name in scores.index])
 
 
-def _format(value: float, low: float, high: float, unit: str) -> str:
+def _format(unit: str, value: float, low: float, high: float) -> str:
     factor, form = FORMATS[unit]
     if np.isnan(value):
         return "–"

@@ -312,7 +312,8 @@ class Study:
 
     def resuming(self, cube: xr.Dataset) -> dict[str, Any]:
         """Choose the options of `gdiv.label_frames` that keep its blocks, and store a large map."""
-        from gdiv.jobs.solving import CHECKPOINTS as BLOCKS, find_store  # loads Numba
+        from gdiv.jobs.solving import find_store  # loads Numba
+        from gdiv.stack.checkpoints import CHECKPOINTS as BLOCKS
 
         masked = cube.assign(glacier=self.open("masks").glacier.variable)
         return {"checkpoints": self.folder / BLOCKS, "store": find_store(self.folder, masked)}

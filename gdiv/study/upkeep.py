@@ -1,6 +1,7 @@
 """Check the results in the folder of a study, or remove them."""
 
 import re
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -52,7 +53,8 @@ def check_study(folder: Path) -> dict[str, str]:
             faults[name] = damage
             with suppress(OSError):  # so that the next run repairs it
                 results.note(name, record, is_damaged=True)
-    stale = results.find_faults(records)
+    # An executed notebook is only behind if a reader has since run it by hand.
+    stale = results.find_faults(name for name in records if not name.endswith(".ipynb"))
     return {name: damage or stale.get(name, "") for name, damage in faults.items()}
 
 
@@ -157,7 +159,8 @@ def _release_storage(folder: Path) -> None:
     storage = open_storage(folder)
     if storage is None:
         return
-    for path in list(storage.glob("*.part")):
+    parts: Iterable[Location] = storage.glob("*.part")
+    for path in list(parts):
         remove(path)
     if list_files(storage).keys() <= {OWNER}:
         remove(storage / OWNER)
