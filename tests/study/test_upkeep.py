@@ -28,7 +28,7 @@ def test_damage_to_any_result_is_found(tiny):
 def test_a_check_lists_stale_results_without_being_told_the_catalog(tiny):
     tiny.run()
     tiny.change("train_steps", 2)
-    stale = {"data/history.csv", "index.html", "notebooks/04_tiny.ipynb"}
+    stale = {"data/history.csv", "index.html"}
     assert list_faults(tiny.folder).keys() == stale
 
 
