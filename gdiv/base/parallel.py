@@ -1,6 +1,7 @@
 """Parallel work: Dask tasks on local threads or a cluster, and the threads of libraries."""
 
 import ctypes
+import logging
 import os
 import sys
 import threading
@@ -142,6 +143,14 @@ def showing_progress(title: str) -> AbstractContextManager[Any]:
     if threading.current_thread() is not threading.main_thread():  # Dask's callbacks are global
         return nullcontext()
     return TqdmCallback(tqdm_class=tqdm, desc=title, unit="task", delay=PATIENCE, leave=False)
+
+
+def counting_blocks(blocks: Iterable[Item], total: int, title: str) -> Iterable[Item]:
+    """Show a bar for blocks that take longer than `PATIENCE`, unless gdiv's log reports them."""
+    from tqdm import tqdm
+
+    is_quiet = total < 2 or logging.getLogger("gdiv.stack.blocks").isEnabledFor(logging.INFO)
+    return tqdm(blocks, title, total, leave=False, unit="block", delay=PATIENCE, disable=is_quiet)
 
 
 def has_cluster() -> bool:

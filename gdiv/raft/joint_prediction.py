@@ -16,7 +16,7 @@ import torch
 import xarray as xr
 from scipy import ndimage
 
-from gdiv.base.parallel import stream_tasks, without_nested_threads
+from gdiv.base.parallel import counting_blocks, stream_tasks, without_nested_threads
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, has_flag
 from gdiv.maps.standard_errors import speed_error
 from gdiv.maps.years import REPEATS_LABEL, change_maps
@@ -130,7 +130,8 @@ def _read_blocks(labels: Labels, network: JointRaft) -> tuple[xr.Dataset, float]
     weights = np.zeros(cube.glacier.shape, np.float32)
     found = taught = 0.0
     work = partial(_read_block, network, labels.stack.periods)
-    for number, reading in stream_tasks(work, blocks, "raft"):
+    readings = stream_tasks(work, blocks, "raft")
+    for number, reading in counting_blocks(readings, len(blocks.places), "the joint RAFT"):
         window, frame = blocks.places[number]
         weight = fade_frame(frame)[within(window, frame)] * np.isfinite(reading.layers[0])
         layers[:, *window] += weight * np.nan_to_num(reading.layers)

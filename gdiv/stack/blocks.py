@@ -6,7 +6,12 @@ from functools import partial
 from pathlib import Path
 
 from gdiv.base.errors import InputError
-from gdiv.base.parallel import return_freed_memory, single_blas_thread, stream_tasks
+from gdiv.base.parallel import (
+    counting_blocks,
+    return_freed_memory,
+    single_blas_thread,
+    stream_tasks,
+)
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.windows import Window, meet
 from gdiv.stack.checkpoints import list_blocks, name_block, read_block, write_block
@@ -54,7 +59,8 @@ class Blocks:
             report(f"solving {len(places)} blocks")
         kept: dict[int, Block | Path] = {}
         self.losses = Losses()
-        for done, (number, result) in enumerate(stream_tasks(work, parts, "stack"), 1):
+        solved = counting_blocks(stream_tasks(work, parts, "stack"), len(places), "the stack")
+        for done, (number, result) in enumerate(solved, 1):
             name, block, losses = result
             self.losses = self.losses.plus(losses)
             if name in stored:

@@ -12,6 +12,7 @@ import pytest
 import torch
 
 import gdiv
+from gdiv.base import parallel
 from gdiv.base.parallel import (
     count_cores,
     in_parallel,
@@ -116,3 +117,13 @@ def test_large_results_are_computed_on_few_threads_however_many_cores(monkeypatc
     monkeypatch.setattr("cv2.getNumThreads", lambda: 64)
     with dask.config.set(num_workers=64):
         assert 1 < len(set(in_parallel(name_thread, range(40)))) <= 4
+
+
+@pytest.mark.parametrize(("level", "has_bar"), [("WARNING", True), ("INFO", False)])
+def test_long_blocks_get_a_bar_unless_the_log_reports_them(
+    monkeypatch, capsys, caplog, level, has_bar
+):
+    monkeypatch.setattr(parallel, "PATIENCE", 0)
+    caplog.set_level(level, "gdiv")
+    assert list(parallel.counting_blocks(iter("ab"), 2, "the stack")) == ["a", "b"]
+    assert ("the stack" in capsys.readouterr().err) == has_bar
