@@ -1,4 +1,4 @@
-"""Load the built-in catalog and the user's own; an error names the key, its value and the cure."""
+"""Load the built-in catalog and the user's own; an error names the key, its value and the remedy."""
 
 import copy
 import json

@@ -115,12 +115,12 @@ class Field:
 
     @cached_property
     def speed_errors(self) -> Image:
-        """Errors of the speed, m/yr."""
+        """The errors of the speed, m/yr."""
         return self.read("v_error")
 
     @cached_property
     def change_errors(self) -> Image:
-        """Errors that other years do not share; the whole ones if the map states no such errors."""
+        """The errors that other years do not share; the whole ones if the map states none."""
         return self.read("v_change_error" if "v_change_error" in self.dataset else "v_error")
 
     def to_map(self, rows: npt.NDArray[Any], columns: npt.NDArray[Any]) -> Points:
