@@ -13,6 +13,7 @@ import xarray as xr
 from gdiv.base.escaping import key_of
 from gdiv.base.hashes import hash_values
 from gdiv.base.installation import shipped_path
+from gdiv.base.parallel import return_freed_memory
 from gdiv.base.safe_writing import Content
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.figures.method_names import method_label
@@ -59,6 +60,7 @@ def publish_maps(study: Study, maps: Mapping[str, xr.Dataset], packed: bool = Fa
         Store the velocities of the networks as 16-bit integers, which takes half the space.
     """
     for method, velocity in maps.items():
+        return_freed_memory()
         product = _with_provenance(study, method, velocity)
         identifier = f"{key_of(study.site.glacier.label)}-{method}"
         with _publishing(study, f"products/{FOLDERS.get(method, method)}") as replaced:

@@ -78,7 +78,7 @@ def test_the_map_has_its_files_and_its_report(velocity, tmp_path):
     stored = xr.open_zarr(velocity.gdiv.to_zarr(tmp_path / "v.zarr"), consolidated=False)
     np.testing.assert_array_equal(stored.vx, velocity.vx)
     velocity.gdiv.to_report(tmp_path / "report.html")
-    assert "A RAFT network then read" in (tmp_path / "report.html").read_text("utf-8")
+    assert "A recurrent network after RAFT" in (tmp_path / "report.html").read_text("utf-8")
 
 
 def test_the_untrained_network_finds_nothing_and_says_so(labels):

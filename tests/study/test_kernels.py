@@ -80,7 +80,11 @@ def test_a_killed_kernel_is_explained_and_leaves_the_earlier_copy(run):
 @pytest.mark.slow
 @pytest.mark.push
 @pytest.mark.skipif(sys.platform == "win32", reason="it has no such signal")
-def test_an_interrupted_notebook_is_not_recorded_as_finished(run, tiny):
+def test_an_interrupted_notebook_is_not_recorded_as_finished(run, tiny, request):
+    inherited = signal.signal(
+        signal.SIGINT, signal.default_int_handler
+    )  # background jobs ignore it
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, inherited))
     with pytest.raises(KeyboardInterrupt):
         run(f"import os, time\nos.kill({os.getpid()}, {signal.SIGINT:d})\ntime.sleep(20)")
     assert not list(tiny.folder.glob("notebooks/*"))
