@@ -1,4 +1,4 @@
-"""Load the built-in catalog and the user's own; an error names the key, its value and the remedy."""
+"""Load the built-in catalog and the user's own; an error names the key, its value and the cure."""
 
 import copy
 import json
