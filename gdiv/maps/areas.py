@@ -10,6 +10,7 @@ import shapely
 import xarray as xr
 
 from gdiv.base.errors import listed
+from gdiv.base.parallel import return_freed_memory
 from gdiv.maps.field import Field, ProductError, Samples, each_period
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.same_ice import LARGE_GAP, average_same_ice
@@ -82,6 +83,9 @@ def average_shapes(
             places = [np.nonzero(field.ice)] if shapes is None else _locate_all(field, shapes)
         labels.append(label)
         samples.append([_sample(field, place) for place in places])
+        pixel = field.pixel
+        del field
+        return_freed_memory()
 
     # 2. Average each shape over the same ice in all periods.
     length = length or stated_length(velocity)
@@ -90,7 +94,7 @@ def average_shapes(
         if periods[0] is None or not periods[0].doubted.size:
             by_shape.append([{"reason": NO_ICE if periods[0] else NO_GEOMETRY}] * len(labels))
         else:
-            by_shape.append(average_periods(periods, field.pixel, length))
+            by_shape.append(average_periods(periods, pixel, length))
             _cancel_change_errors(by_shape[-1], velocity, is_all_ice=shapes is None)
     return [[label | rows[n] for rows in by_shape] for n, label in enumerate(labels)]
 

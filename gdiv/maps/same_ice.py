@@ -61,4 +61,6 @@ def _fill_gaps(vectors: Image, known: Mask) -> Image:
         usual = speeds.sum(0) / (factors @ known).clip(1e-12)
         factors = speeds.sum(1) / (known @ usual).clip(1e-12)
     pattern = vectors.sum(0) / (factors @ known).clip(1e-12)
-    return np.where(known[:, None], vectors, factors[:, None, None] * pattern)
+    for period, factor, gaps in zip(vectors, factors, ~known, strict=True):
+        period[:, gaps] = factor * pattern[:, gaps]  # in place, since a large glacier has millions
+    return vectors
