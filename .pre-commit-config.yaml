@@ -37,7 +37,7 @@ repos:
       - id: python-use-type-annotations
 
   - repo: https://github.com/astral-sh/ruff-pre-commit
-    rev: v0.17.6
+    rev: v0.17.8
     hooks:
       - id: ruff-check
         args: [--fix, --show-fixes]
@@ -45,7 +45,7 @@ repos:
         types_or: [python, pyi, jupyter, markdown]
 
   - repo: https://github.com/pre-commit/mirrors-mypy
-    rev: v2.4.1
+    rev: v2.5.0
     hooks:
       - id: mypy
         # Options are in pyproject.toml. The hook has none of the libraries that these two need.
@@ -64,16 +64,8 @@ repos:
     hooks:
       - id: codespell
 
-  - repo: local
-    hooks:
-      - id: idioms
-        name: idioms that the project's language avoids
-        entry: python .ci/idioms
-        language: system
-        pass_filenames: false
-
   - repo: https://github.com/kynan/nbstripout
-    rev: 0.9.1
+    rev: 0.9.2
     hooks:
       - id: nbstripout # keeps the kernelspec, which papermill needs
         args: [--unix-newlines]

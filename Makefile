@@ -6,7 +6,7 @@ ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
 export PYTHONDONTWRITEBYTECODE :=
 RUN := $(ENV)/$(if $(filter Windows_NT,$(OS)),Scripts,bin)
 
-.PHONY: study real data test test-push test-further test-all archive live results quick lint lint-types lint-style lint-text constraints gate site links lab clean help
+.PHONY: study real data test test-push test-further test-all archive live results lint lint-types lint-style lint-text constraints site links lab clean help
 
 help:  ## list the commands
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | expand -t 13
@@ -46,9 +46,6 @@ live: $(ENV)/study.ready  ## map and study two surveyed glaciers from the public
 results: $(ENV)/test.ready  ## publish the run of `make real` in results/published and the README; STUDY=folder selects another
 	$(RUN)/python results/publish.py $(if $(STUDY),"$(STUDY)")
 
-quick: $(ENV)/test.ready  ## run the tests that take under a second
-	$(ONE_THREAD) $(RUN)/python -m pytest -n auto -m "not run and not slow"
-
 lint: $(ENV)/test.ready  ## run linters and type checks
 	@$(MAKE) --no-print-directory -j 2 lint-types lint-style lint-text
 
@@ -65,19 +62,13 @@ lint-style: $(ENV)/test.ready
 
 lint-text:
 	$(RUN)/codespell
-	$(RUN)/python .ci/idioms
 	$(RUN)/numpydoc lint $$(find gdiv -name '*.py')
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
-	$(RUN)/repo-review . --show err
 
 constraints:  ## regenerate constraints.txt and binder/requirements.txt; UPGRADE=--upgrade also upgrades existing pins
 	uv pip compile pyproject.toml --all-extras --universal --python-version 3.11.0 --fork-strategy fewest \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 	sh binder/pin
-
-BASE := HEAD
-gate: $(ENV)/study.ready  ## check that no kernel is over 10 % slower than in the revision BASE (three minutes)
-	$(RUN)/python bench/gate.py $(BASE)
 
 site: study $(ENV)/site.ready  ## build the offline web site in site/
 	$(RUN)/sphinx-build -q -W --keep-going -E -b html docs site

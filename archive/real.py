@@ -15,8 +15,6 @@ from gdiv import command
 from gdiv.base.safe_writing import replacing, write_json
 from gdiv.checks.real_sample import NOTE, STAKES
 
-__all__ = ["describe_scenes", "main"]
-
 GLACIER = "rhone"
 #: Source of the catalog whose names of assets the items have.
 SOURCE = "earth-search-l1c"

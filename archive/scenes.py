@@ -13,8 +13,6 @@ import shapely
 
 from gdiv.catalog import Glacier
 
-__all__ = ["describe_collection", "write_outline", "write_real_scenes"]
-
 Item = dict[str, Any]
 #: Assets of Earth Search by the name of their band in the files.
 ASSETS = {"B02": "blue", "B08": "nir"}

@@ -15,8 +15,6 @@ from typing import Any, NamedTuple
 
 from gdiv.base.errors import FixableError
 
-__all__ = ["Archive", "ServerError", "Traffic", "print_traffic", "run_servers"]
-
 HOST = "127.0.0.1"
 #: Longest wait for a server to start or to stop, seconds.
 TIMEOUT = 120

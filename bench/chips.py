@@ -13,8 +13,6 @@ from scipy import ndimage
 
 from gdiv.pixels.arrays import Flow, Image
 
-__all__ = ["AUTORIFT", "autorift_with_gaps"]
-
 #: Displacement ``(2, rows, columns)`` on a lattice of points, NaN where there is none.
 Lattice = npt.NDArray[np.float32]
 

@@ -15,7 +15,7 @@ import numpy as np
 import pandas as pd
 import shapely
 import xarray as xr
-from tables import print_table
+from scoring import print_table
 from tongues import Tongue, draw_tongue
 
 import gdiv

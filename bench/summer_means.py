@@ -26,9 +26,7 @@ from gdiv.stack.product import describe_problem
 from gdiv.stack.registration import find_registration
 from gdiv.stack.scene_contrast import Scenes
 
-__all__ = ["Peer", "match_summers"]
-
-#: Displacement in pixels, and the seconds spent in another process.
+#: Displacement in pixels, and the processor seconds of the matcher alone.
 Peer = Callable[[Image, Image], tuple[Flow, float]]
 
 #: Weight of a scene that agrees with no other: the correlation that stands out in a window.

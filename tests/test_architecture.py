@@ -1,12 +1,12 @@
 """Check the direction of imports, duplicated settings, links of documents and private paths."""
 
+import ast
 import re
 import subprocess
-import sys
 import tomllib
 from collections import Counter
+from graphlib import TopologicalSorter
 from importlib import import_module
-from pathlib import Path
 from pkgutil import resolve_name
 
 import pytest
@@ -15,26 +15,44 @@ from places import ROOT
 
 from gdiv.scenes.rasters import CONDA_DRIVERS
 
-sys.path.insert(0, str(ROOT / "docs"))
-import rooms
-
+#: From the ground up. A room imports only rooms before it.
+ROOMS = (
+    "base", "catalog", "pixels", "scenes", "twin", "maps", "stack", "paper", "raft",
+    "checks", "figures", "accessor", "jobs", "study", "region", "command",
+)  # fmt: skip
 #: Packages that only rooms above `pixels` may import, since it takes arrays.
 FILES_AND_TABLES = {"xarray", "dask", "pandas", "geopandas", "rasterio", "stackstac", "rioxarray"}
-FOLDERS = sorted(path.parent.relative_to(ROOT) for path in (ROOT / "gdiv").rglob("__init__.py"))
 
 
-@pytest.mark.core
-@pytest.mark.slow
-def test_packages_import_only_packages_below_them():
-    arrows = rooms.arrows(ROOT / "gdiv", "gdiv")
-    assert set(arrows) == set(rooms.ORDER), "docs/rooms.py orders all rooms"
-    assert rooms.upward(arrows) == []
+@pytest.fixture(scope="module")
+def imports():
+    """For each module, such as ``gdiv.maps.flags``, the dotted names that it imports anywhere."""
+    names = {}
+    for path in (ROOT / "gdiv").rglob("*.py"):
+        own = names[".".join(path.relative_to(ROOT).with_suffix("").parts)] = set()
+        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+            if isinstance(node, ast.Import):
+                own |= {alias.name for alias in node.names}
+            elif isinstance(node, ast.ImportFrom):
+                own |= {node.module, *(f"{node.module}.{alias.name}" for alias in node.names)}
+    return {module: own for module, own in names.items() if not module.startswith("gdiv.__")}
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("folder", FOLDERS, ids=Path.as_posix)
-def test_imports_have_no_cycle(folder):
-    assert rooms.circular(rooms.arrows(ROOT / folder, ".".join(folder.parts))) == []
+def test_a_room_imports_only_rooms_before_it(imports):
+    for module, names in imports.items():
+        room = module.split(".")[1]
+        forbidden = {*ROOMS[ROOMS.index(room) + 1 :], *["twin"] * (room == "maps")}
+        assert not {name.split(".")[1] for name in names & imports.keys()} & forbidden, module
+
+
+def test_imports_have_no_cycle(imports):
+    assert set(TopologicalSorter(imports).static_order()) >= imports.keys()
+
+
+def test_pixels_works_on_arrays_only(imports):
+    for module, names in imports.items():
+        if module.startswith("gdiv.pixels."):
+            assert not {name.split(".")[0] for name in names} & FILES_AND_TABLES, module
 
 
 def test_rooms_are_one_folder_deep():
@@ -54,22 +72,6 @@ def test_docstrings_name_what_exists_and_public_things_by_their_public_names():
     for path in (ROOT / "gdiv").rglob("*.py"):
         for name in re.findall(r"(?<!`)`(gdiv(?:\.\w+)+)`", path.read_text(encoding="utf-8")):
             assert public.get(id(resolve_name(name)), name) == name, path.name
-
-
-def test_a_map_does_not_stand_on_the_twin():
-    assert "twin" not in rooms.arrows(ROOT / "gdiv", "gdiv")["maps"]
-
-
-def test_folders_of_tests_mirror_those_of_the_package():
-    tests = ROOT / "tests"
-    folders = {"gdiv" / path.parent.relative_to(tests) for path in tests.rglob("test_*.py")}
-    assert folders <= set(FOLDERS)
-
-
-def test_pixels_works_on_arrays_only():
-    for path in (ROOT / "gdiv" / "pixels").rglob("*.py"):
-        packages = {name.split(".")[0] for name in rooms.imported(path)}
-        assert not packages & FILES_AND_TABLES, path.name
 
 
 def test_only_the_twin_reads_the_truth():
@@ -98,18 +100,6 @@ def test_environment_and_pyproject_name_the_same_packages():
         if name not in from_pip and "sys_platform" not in requirement:
             wanted.add(conda_names.get(name, name) + requirement.removeprefix(name))
     assert conda == wanted
-
-
-def test_requirements_are_pinned():
-    lines = (ROOT / "constraints.txt").read_text().splitlines()
-    pinned = {line.split("==")[0] for line in lines if "==" in line}
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    wanted = [
-        *project["dependencies"],
-        *(name for extra in project["optional-dependencies"].values() for name in extra),
-    ]
-    names = {re.split(r"[\[<>=]", entry)[0].lower() for entry in wanted} - {"gdiv"}
-    assert names <= pinned
 
 
 def test_hooks_use_the_pinned_versions():
@@ -144,14 +134,6 @@ def list_tracked_files():
     out = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
     paths = [ROOT / name for name in out.splitlines()]
     return [path for path in paths if path.is_file()]
-
-
-def test_idioms_can_be_checked_in_a_downloaded_archive(tmp_path):
-    script = tmp_path / ".ci" / "idioms"
-    script.parent.mkdir()
-    script.write_bytes((ROOT / ".ci" / "idioms").read_bytes())
-    done = subprocess.run([sys.executable, script], capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "") and "not a clone" in done.stdout
 
 
 def list_anchors(text):

@@ -1,4 +1,4 @@
-"""The benches count gaps, give the peers the right sign and scale, and time kernels fairly."""
+"""The benches count gaps, and give the peers the right sign and scale."""
 
 import sys
 
@@ -11,11 +11,9 @@ from places import ROOT
 from bench.tongues import Tongue
 
 sys.path.insert(0, str(ROOT / "bench"))
-import change
 import chips
-import compared_methods
-import gate
-import site_scores
+import methods
+import scoring
 import summer_means
 
 
@@ -25,7 +23,7 @@ def test_a_gap_and_a_flag_cost_the_same():
     gap = xr.Dataset({"vx": vx, "vy": vx + 1})
     flag = gap.fillna({"vx": 3, "vy": 4}).assign(flags=vx.isnull())
     for velocity in (gap, flag):
-        scores, _ = site_scores.score_sites([velocity, velocity], sites)
+        scores, _ = scoring.score_sites([velocity, velocity], sites)
         assert (scores["error"][0], scores["trusted"][0], scores["withheld"]) == (0, 2.5, 1)
 
 
@@ -36,7 +34,7 @@ def test_a_peer_measures_an_easy_tongue(key):
         pytest.skip("no environment of autoRIFT")
     tongue = Tongue(angle=0.7, half_width=60, snow=0, standing=0, noise=0.1, life=30)
     cube = tongue.render()
-    found = compared_methods.METHODS[key].bind(compared_methods.annual_pairs(cube)[:4])(cube)
+    found = methods.METHODS[key].bind(methods.annual_pairs(cube)[:4])(cube)
     assert [found.vx[64, 88], found.vy[64, 88]] == pytest.approx(tongue.truth(1)[:, 64, 88], abs=6)
 
 
@@ -44,8 +42,8 @@ def test_a_peer_measures_an_easy_tongue(key):
 def test_the_means_of_summers_free_a_peer_from_a_stationary_pattern():
     tongue = Tongue(angle=0.7, half_width=60, scenes=10, snow=0, standing=1, noise=0.3, life=10)
     cube = tongue.render()
-    pairs = compared_methods.METHODS["opencv-dis"].bind(compared_methods.annual_pairs(cube))(cube)
-    means = summer_means.match_summers(compared_methods._dis, cube)
+    pairs = methods.METHODS["opencv-dis"].bind(methods.annual_pairs(cube))(cube)
+    means = summer_means.match_summers(methods._dis, cube)
 
     def error(found):
         return np.hypot(*([found.vx, found.vy] - tongue.truth(1)))[cube.glacier.values].mean()
@@ -56,21 +54,5 @@ def test_the_means_of_summers_free_a_peer_from_a_stationary_pattern():
 def test_a_mosaic_ignores_an_outlier_and_keeps_its_gaps():
     speeds = np.array([[10, np.nan], [10.2, np.nan], [9.8, np.nan], [90, np.nan], [np.nan, np.nan]])
     velocities = np.stack([speeds, -speeds], 1)[:, :, None]
-    mosaic = compared_methods._combine_robustly(velocities, np.ones(5))
+    mosaic = methods._combine_robustly(velocities, np.ones(5))
     np.testing.assert_allclose(mosaic[:, 0], [[10, np.nan], [-10, np.nan]], atol=0.05)
-
-
-def test_a_constant_error_is_no_error_of_change_but_a_gap_is():
-    truth = xr.Dataset({"vx": ("year", [10.0, 30]), "vy": ("year", [0.0, 0])})
-    assert change.score_years(truth + 5, truth)["change"] == 0
-    scores = change.score_years(truth * np.nan, truth)
-    assert (scores["error"], scores["change"], scores["gaps"]) == (20, 10, 1)
-
-
-def test_the_gate_reports_only_kernels_that_are_slower_in_every_attempt(monkeypatch):
-    ratios = {
-        "before": [{"slower": 2.0, "disturbed": 2.0, "equal": 2.0}] * 3,
-        "after": [{"slower": 2.3, "disturbed": each, "equal": 2.1} for each in (3.0, 2.0, 3.0)],
-    }
-    monkeypatch.setattr(gate, "_measure_version", lambda version: ratios[version].pop())
-    assert gate.find_slower("before", "after") == {"slower"}

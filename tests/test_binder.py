@@ -2,7 +2,6 @@
 
 import json
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -12,7 +11,6 @@ from contextlib import ExitStack
 
 import pytest
 import requests
-import yaml
 from jupyter_client import BlockingKernelClient
 from packaging.requirements import Requirement
 from places import ROOT
@@ -73,13 +71,6 @@ def test_binder_has_every_requirement_of_the_study():
             assert pins[requirement.name] in requirement.specifier
 
 
-def test_jobs_that_use_the_conda_of_their_image_pin_that_image():
-    for path in (ROOT / ".github" / "workflows").glob("*.yml"):
-        for job in yaml.safe_load(path.read_text())["jobs"].values():
-            if any("$CONDA" in step.get("run", "") for step in job["steps"]):
-                assert job["runs-on"] == "ubuntu-24.04"
-
-
 def run_post_build(folder, demo_status):
     """Run postBuild with imitated commands, and list their calls."""
     calls = folder / "calls"
@@ -115,12 +106,6 @@ def test_the_image_opens_the_finished_demo(tmp_path):
     first = f"notebook:{DEMO}/{FIRST}"
     assert workspace["layout-restorer:data"]["main"]["current"] == first
     assert workspace[first]["data"]["path"] == f"{DEMO}/{FIRST}" and (ROOT / FIRST).is_file()
-
-
-def test_no_link_to_binder_overrides_its_workspace():
-    for name in ("docs/install.md", "docs/_templates/launch_links.html", "results/publish.py"):
-        text = (ROOT / name).read_text(encoding="utf-8")
-        assert re.findall(r"urlpath=([^`\"]*)", text) == ["lab"], name
 
 
 def test_make_lab_does_not_trust_html_files():

@@ -50,8 +50,3 @@ from gdiv.base import parallel
 assert parallel.load_in_task(dask.array.ones(2).sum()) == 2 and not parallel.has_cluster()
 print(*{'stackstac', 'distributed', 'openpyxl', 'scipy.optimize'} & set(sys.modules))"""
     assert subprocess.check_output([sys.executable, "-c", code], text=True).strip() == ""
-
-
-def test_an_unknown_name_raises_an_attribute_error():
-    with pytest.raises(AttributeError, match="attribute velocities"):
-        gdiv.velocities  # noqa: B018

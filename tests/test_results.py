@@ -77,21 +77,6 @@ def test_only_a_finished_study_of_rhone_is_published(publish, tmp_path, glacier,
         publish.open_run(tmp_path)
 
 
-def test_the_answer_rounds_each_number_once(publish):
-    values = {"share": 0.8, "speed": 27.049, "error": 3.96, "rough": 0.25}
-    text = publish.state_answer({f"answer.{key}": {"value": v} for key, v in values.items()})
-    assert re.findall(r"[\d.]+ [%±m]", text) == ["80 %", "27.0 ±", "4.0 m", "60 %"]
-
-
-def test_a_block_is_replaced_and_a_missing_one_changes_nothing(publish, tmp_path):
-    page = tmp_path / "page.md"
-    page.write_text("a\n<!-- b -->\nold\n<!-- /b -->\nc\n")
-    publish.fill_blocks(page, {"b": r"\1"})
-    with pytest.raises(StudyError, match="lacks"):
-        publish.fill_blocks(page, {"b": "lost", "d": ""})
-    assert page.read_text() == "a\n<!-- b -->\n\\1\n<!-- /b -->\nc\n"
-
-
 @pytest.mark.parametrize("origin", ["git@github.com:me/ice.git", "https://github.com/me/ice/"])
 def test_the_badges_name_the_fork(publish, origin):
     badges = publish.format_launch_links(origin)

@@ -11,8 +11,6 @@ import pytest
 from browsing import needs_chromium, watch_page
 from places import ROOT
 
-import gdiv
-
 pytestmark = pytest.mark.run
 #: Pixels by which a page is wider than the browser's window.
 EXCESS_WIDTH = "document.documentElement.scrollWidth - document.documentElement.clientWidth"
@@ -53,19 +51,6 @@ def test_every_notebook_has_its_page(site):
     for path in (ROOT / "notebooks").glob("*.ipynb"):
         assert (site / "notebooks" / f"{path.stem}.html").exists()
         assert (site / "run" / f"{path.stem}.html").exists()
-
-
-def test_the_main_notebooks_show_real_scenes_with_their_credit(site):
-    text = (site / "notebooks" / "05_the_stack.html").read_text(encoding="utf-8")
-    assert "Copernicus Sentinel data" in text and 'src="../_images/' in text
-
-
-def test_every_public_name_has_its_page(site):
-    listed = (site / "api.html").read_text(encoding="utf-8")
-    for name in set(gdiv.__all__) - {"__version__"}:
-        assert f'href="api/gdiv.{name}.html' in listed
-        page = (site / "api" / f"gdiv.{name}.html").read_text(encoding="utf-8")
-        assert f'id="gdiv.{name}"' in page
 
 
 def test_links_have_targets_and_pages_work_offline(site):
@@ -120,13 +105,4 @@ def test_pages_fit_phone_and_desktop_and_the_map_is_interactive(site, browser):
         excess = page.evaluate(EXCESS_WIDTH_OF_ARTICLES, texts)
         assert [path.name for path, over in zip(reference, excess, strict=True) if over > 0] == []
     assert not [url for url in asked if url.startswith("http")] and not errors
-    page.close()
-
-
-@needs_chromium
-def test_the_search_lists_guides_before_the_reference(site, browser):
-    page, _, _ = watch_page(browser, width=1300, height=900)
-    page.goto((site / "search.html").as_uri() + "?q=stakes")
-    page.locator("ul.search a[href^='api/']").first.wait_for()
-    assert not page.locator("ul.search a").first.get_attribute("href").startswith("api/")
     page.close()

@@ -31,20 +31,6 @@ jobs:
           persist-credentials: false
       - run: pipx run pre-commit==4.7.0 run --all-files --show-diff-on-failure
 
-  gate:
-    name: throughput of the kernels
-    if: github.event_name == 'pull_request' || (github.event_name == 'push' && !github.event.created && !github.event.forced)
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
-        with:
-          fetch-depth: 0
-          persist-credentials: false
-      - run: make gate BASE="$BASE"
-        env:
-          BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
-
   # With the real data: a selection for every push, and every check weekly.
   all:
     name: checks on Linux

@@ -1,17 +1,16 @@
-"""Score a map at GPS sites, or on the cells of another map."""
+"""Score a map at GPS sites or on the cells of another map, and print tables as Markdown."""
 
+from functools import cache
 from typing import Any
 
 import numpy as np
 import pandas as pd
 import pyproj
 import xarray as xr
-from scipy import ndimage
-from tables import mean_with_interval
+from scipy import ndimage, stats
 
-from gdiv.checks.data_sets import MILLAN, fetch_set
-
-__all__ = ["CROPS", "FAST", "read_cells", "read_sites", "score_cells", "score_sites"]
+import gdiv
+from gdiv.checks.data_sets import MILLAN, fetch_set, fetch_stack
 
 #: Speed from which a cell of Millan's map counts, m/yr: over three times its own error at GPS.
 FAST = 40
@@ -78,3 +77,29 @@ def read_cells(glacier: str) -> pd.DataFrame:
     """Read the fast cells of the map of Millan et al. (2022)."""
     cells = pd.read_csv(fetch_set(MILLAN) / f"{glacier}.csv")
     return cells[np.hypot(cells.vx, cells.vy) > FAST]
+
+
+@cache
+def open_glacier(name: str) -> xr.Dataset:
+    """Load the real scenes of a Swiss glacier."""
+    return gdiv.open_stack(fetch_stack(name)).load()
+
+
+def mean_with_interval(values: Any) -> list[float]:
+    """Return the mean of some values, and the ends of its 95 % interval by the bootstrap."""
+    drawn = stats.bootstrap([np.asarray(values)], np.mean, method="percentile", random_state=0)
+    return [np.mean(values), *drawn.confidence_interval]
+
+
+def print_table(title: str, table: pd.DataFrame) -> None:
+    """Print a table with its index; a cell is a number, a text or an interval."""
+
+    def format_cell(value: Any) -> str:
+        if isinstance(value, list):
+            return "{:.1f} ({:.1f} to {:.1f})".format(*value)
+        return f"{value:.2f}" if isinstance(value, float | np.floating) else str(value)
+
+    table = table.reset_index()
+    print(f"\n## {title}\n")
+    for row in (table.columns, ["---"] * table.shape[1], *table.itertuples(index=False)):
+        print("|", " | ".join(map(format_cell, row)), "|", flush=True)

@@ -1,6 +1,6 @@
-"""Run the study by name on large synthetic ice, and print the time and memory of each notebook.
+"""Run ``gdiv glacier`` or ``gdiv run`` on large synthetic ice, and print its time and memory.
 
-``python bench/large/large_study.py 800 FOLDER`` resumes; further arguments go to ``gdiv run``.
+``python bench/large.py glacier 800 FOLDER`` resumes; further arguments go to the command.
 """
 
 import argparse
@@ -32,19 +32,19 @@ def read_peak(process: psutil.Process) -> float:
 
 
 def run(command: list[str]) -> int:
-    """Run a study, and print the processor time and the peak memory of each of its processes."""
-    study = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-    parent, steps = psutil.Process(study.pid), ["command"]
+    """Run a command, and print the processor time and the peak memory of each of its processes."""
+    child = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
+    parent, steps = psutil.Process(child.pid), ["command"]
 
     def relay() -> None:
-        for line in study.stdout or ():
+        for line in child.stdout or ():
             print(line, end="", flush=True)
             steps.extend(re.findall(r"^(\d\d)_\w+ \.\.\.", line))
 
     threading.Thread(target=relay).start()
     names = {parent.pid: steps[0]}
     costs: dict[str, tuple[float, float]] = defaultdict(lambda: (0.0, 0.0))
-    while study.poll() is None:
+    while child.poll() is None:
         with suppress(psutil.Error, OSError, IndexError):  # it has just ended
             for process in [parent, *parent.children()]:
                 name = names.setdefault(process.pid, steps[-1])
@@ -52,12 +52,13 @@ def run(command: list[str]) -> int:
         time.sleep(POLL)
     for name, (seconds, peak) in costs.items():
         print(f"TOOK {name:8}{seconds:6.0f} s of CPU and {peak:.2f} GB")
-    return study.returncode
+    return child.returncode
 
 
 def main() -> None:
     """Run the command line."""
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("command", choices=["glacier", "run"])
     parser.add_argument("area", type=int, choices=SIZES)
     parser.add_argument("folder", type=Path)
     parser.add_argument("--count", type=int, default=15, help="number of scenes")
@@ -71,12 +72,13 @@ def main() -> None:
         items = Valleys(*SIZES[arguments.area], arguments.count).write(folder)
         Path("items.json").write_text(json.dumps({"type": "FeatureCollection", "features": items}))
 
-    words = f"run ice.gpkg --years {FIRST} {FIRST + SUMMERS - 1} --season 06-15 10-15"
-    words += " -o run --source earth-search@items.json --catalog offline.yaml"
+    words = f"{arguments.command} ice.gpkg -o {arguments.command}"
+    words += f" --years {FIRST} {FIRST + SUMMERS - 1} --season 06-15 10-15"
+    words += " --source earth-search@items.json --catalog offline.yaml"
     status = run([sys.executable, "-um", "gdiv", *words.split(), *options])
-    for store in sorted(Path("run/products").glob("*/velocity.zarr")):
+    for store in sorted(Path(arguments.command).rglob("velocity.zarr")):
         fast = xr.open_zarr(store).vx.compute().quantile(0.9)
-        print(f"{store.parent.name}: 90 % of vx are below {fast:.1f} m/yr; {SPEED:g} is true")
+        print(f"{store.parent}: 90 % of vx are below {fast:.1f} m/yr; {SPEED:g} is true")
     sys.exit(status)
 
 

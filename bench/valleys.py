@@ -75,6 +75,14 @@ class Valleys:
             {"crs": f"EPSG:{EPSG}", "spacing": GRID.a},
         )
 
+    def truth(self, step: int) -> pd.DataFrame:
+        """List the true ``vx`` and ``vy`` in m/yr, at pixels of the ice `step` apart."""
+        rows, columns = step * np.argwhere(self.ice[::step, ::step]).T
+        vx = self.vx[rows, columns]
+        down = self._centre(columns + 0.5) - self._centre(columns - 0.5)
+        places = {"x": GRID.c + GRID.a * columns, "y": GRID.f - GRID.a * rows}
+        return pd.DataFrame(places | {"vx": vx, "vy": -down * vx})
+
     def write(self, folder: Path) -> list[dict[str, Any]]:
         """Write the missing files and the outline; the three bands are links to one file."""
         shapes = features.shapes(self.ice.view(np.uint8), self.ice, transform=GRID)

@@ -1,6 +1,7 @@
 """The methods of `comparison.py`, each from the scenes of a glacier to its mean velocity."""
 
 import inspect
+import time
 from collections.abc import Callable
 from functools import partial
 from itertools import combinations
@@ -11,17 +12,20 @@ import numpy as np
 import xarray as xr
 from chips import autorift_with_gaps
 from summer_means import Peer, match_summers
-from swiss_cubes import Ends, clear_scenes, stack_pairs, years_of
 
 import gdiv
+from gdiv.base.conventions import DAYS_PER_YEAR
+from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Flow, Image
 from gdiv.pixels.contrast import local_contrast, merge_bands
 from gdiv.pixels.matching import to_bytes
 from gdiv.pixels.statistics import NORMAL_CONSISTENCY
+from gdiv.scenes.clearest import judge_appearance, sample_glacier
 from gdiv.scenes.own_cube import restore_order, standardise_cube
-from gdiv.stack.pairing import SEASON
+from gdiv.stack.pairing import SEASON, choose_pairs
 
-__all__ = ["METHODS", "Method", "annual_pairs"]
+#: Positions of the earlier and the later scene of a pair.
+Ends = list[int]
 
 #: Scale of the local contrast for the peers, pixels, as tuned on synthetic pairs. It also
 #: removes the edge of the mask, which would otherwise match itself.
@@ -34,6 +38,24 @@ ROUNDS = 4
 CUTOFF = 3
 #: Smallest robust standard deviation of the residuals of a pixel, m/yr.
 MIN_DEVIATION = 0.1
+
+
+def clear_scenes(cube: xr.Dataset) -> list[bool]:
+    """Apply a study's test for snow, cloud and shadow to the scenes of one band."""
+    samples = sample_glacier(cube.reflectance, cube.glacier.values)
+    clear = judge_appearance(samples, cube.time.dt.dayofyear.values.tolist()).clear
+    # A study keeps the scenes that it cannot judge.
+    return list(~(clear < Glacier.model_fields["min_clear"].default))
+
+
+def years_of(cube: xr.Dataset) -> np.ndarray:
+    """Years of each scene since the first."""
+    return (cube.time - cube.time[0]).values / np.timedelta64(1, "D") / DAYS_PER_YEAR
+
+
+def stack_pairs(cube: xr.Dataset) -> list[Ends]:
+    """List the pairs that the stack uses."""
+    return [sorted([pair.first, pair.second]) for pair in choose_pairs(years_of(cube))]
 
 
 def annual_pairs(cube: xr.Dataset) -> list[Ends]:
@@ -63,8 +85,9 @@ def _dis(reference: Image, secondary: Image) -> tuple[Flow, float]:
     solver = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM)
     solver.setFinestScale(0)
     solver.setPatchSize(PATCH)
-    flow = solver.calc(to_bytes(first), to_bytes(second), None)
-    return np.moveaxis(flow, -1, 0), 0.0
+    images, begun = (to_bytes(first), to_bytes(second)), time.process_time()
+    flow = solver.calc(*images, None)
+    return np.moveaxis(flow, -1, 0), time.process_time() - begun
 
 
 def _with_peer(match: Peer, cube: xr.Dataset, pairs: list[Ends]) -> xr.Dataset:
@@ -131,17 +154,12 @@ class Method(NamedTuple):
         return partial(self.solve, pairs=pairs) if pairs else _without_vectors
 
 
-def _on_composites(chip: int) -> Method:
-    solve = partial(match_summers, partial(_autorift, chip=chip))
-    return Method(f"composites, autoRIFT {chip}", solve, successive_summers)
-
-
 #: Chips of 32 to 64 pixels are the default of autoRIFT; those of 16 to 32 suit narrow ice.
 SMALL, LARGE = (partial(_with_peer, partial(_autorift, chip=chip)) for chip in (16, 32))
+COMPOSITES = partial(match_summers, partial(_autorift, chip=16))
 METHODS = {
     "stack": Method("the stack", gdiv.velocity_from_stack, stack_pairs),
-    "composites-autorift-16": _on_composites(16),
-    "composites-autorift-32": _on_composites(32),
+    "composites-autorift-16": Method("composites, autoRIFT 16", COMPOSITES, successive_summers),
     "clear-autorift-16": Method("clear pairs, autoRIFT 16", SMALL, clear_pairs),
     "autorift-16": Method("autoRIFT 16", SMALL),
     "autorift-32": Method("autoRIFT 32", LARGE),
