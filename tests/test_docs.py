@@ -19,8 +19,8 @@ from gdiv.pixels.textures import fractal_texture
 #: Pages whose examples need no cluster, and no package that gdiv does not install.
 PAGES = [
     "README.md",
+    "docs/measure.md",
     "docs/networks.md",
-    "docs/pair.md",
     "docs/products.md",
     "docs/stack.md",
     "docs/trust.md",
@@ -70,6 +70,8 @@ def folder(tmp_path_factory):
 def run_examples(folder, page, then=""):
     """Run the Python examples of a page as one script, followed by some code."""
     text = (ROOT / page).read_text(encoding="utf-8")
+    if page.endswith("measure.md"):  # its earlier examples need an archive, or a mouse
+        text = text.partition("## From two images")[2]
     examples = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
     assert examples
     command = [sys.executable, "-c", "\n".join([*examples, then])]

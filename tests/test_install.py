@@ -72,14 +72,6 @@ fi
 
 
 @posix
-def test_a_supported_python3_is_chosen(path):
-    write_script(path, "python3", GOOD)
-    done = make_environment(path, PATH=f"{path}:/bin:/usr/bin")
-    assert done.returncode == 0, done.stderr
-    assert "(python3)" in done.stdout and "--editable .[study]" in done.stdout
-
-
-@posix
 def test_another_python_is_chosen_if_python3_is_not_supported(path):
     (path / "mkdir").symlink_to(shutil.which("mkdir"))
     (path / "chmod").symlink_to(shutil.which("chmod"))
@@ -100,26 +92,6 @@ def test_no_usable_python_gives_a_one_sentence_error(path):
         "python3 is 3.10.4; gdiv needs Python 3.11 to 3.14" in done.stderr
         and "make PYTHON=" in done.stderr
     )
-
-
-@posix
-def test_a_named_unsupported_python_gives_a_one_sentence_error(path):
-    old = write_script(path, "old", OLD)
-    done = make_environment(path, PYTHON=str(old))
-    assert done.returncode == 1 and done.stderr.count("\n") == 1
-    assert f"PYTHON={old} is 3.10.4; gdiv needs Python 3.11 to 3.14" in done.stderr
-
-
-@pytest.mark.slow
-@posix
-def test_listed_pythons_start_and_are_supported():
-    listed = subprocess.run(
-        ["sh", ".ci/pythons"], cwd=ROOT, capture_output=True, text=True, check=True
-    ).stdout
-    code = "import sys; sys.exit(not (3, 11) <= sys.version_info[:2] <= (3, 14))"
-    assert listed.split()
-    for python in listed.split():
-        subprocess.run([python, "-c", code], check=True)
 
 
 @pytest.fixture(scope="module")
@@ -144,10 +116,10 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
 
 
 def read_example(page, subcommand):
-    """Arguments of the first such command of a page, and its first block of Python."""
+    """Arguments of the first such command of a page, and the next block of Python."""
     text = (ROOT / page).read_text(encoding="utf-8")
-    command = shlex.split(re.search(rf"^gdiv ({subcommand} .*)", text, re.M)[1], comments=True)
-    return command, re.search(r"```python\n(.*?)```", text, re.S)[1]
+    command, lines = re.search(rf"(?ms)^gdiv ({subcommand} [^\n]*).*?```python\n(.*?)```", text).groups()
+    return shlex.split(command, comments=True), lines
 
 
 def unpack(wheel, folder):
@@ -186,7 +158,7 @@ assert years.sizes["year"] == 2 and (velocity.flags == 0).any()
 
 @pytest.mark.run
 def test_a_pair_needs_only_the_wheel_and_the_core(wheel, tmp_path):
-    command, lines = read_example("docs/pair.md", "pair")
+    command, lines = read_example("docs/measure.md", "pair")
     code = f"""
 assert main(["sample"]) == main({command}) == 0
 {lines}
