@@ -88,11 +88,9 @@ def requires(extra: str, task: str) -> Iterator[None]:
     """
     try:
         yield
-    except MissingPackageError:
-        raise
     except ModuleNotFoundError as error:
         missing = (error.name or "").partition(".")[0]
-        if missing in ("", "gdiv"):
+        if isinstance(error, MissingPackageError) or missing in ("", "gdiv"):
             raise
         raise _missing(missing, extra, task) from None
 

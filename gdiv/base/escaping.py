@@ -40,7 +40,6 @@ def read_csv(path: Path, text_columns: Sequence[str] = ()) -> pd.DataFrame:
 
 
 def _replace_in_text(table: pd.DataFrame, pattern: str, replacement: str) -> pd.DataFrame:
-
     def replace(cell: object) -> object:
         return re.sub(pattern, replacement, cell) if isinstance(cell, str) else cell
 

@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeAlias
 
-from gdiv.base.files import Location, hash_file, hash_parts, list_files, read_record
+from gdiv.base.files import Location, cache_folder, hash_file, hash_parts, list_files, read_record
 from gdiv.base.safe_writing import write_json
 
 #: Bytes from which a hash is noted; a smaller file is hashed in about a millisecond.
@@ -79,14 +79,11 @@ def measure(path: Location, is_thorough: bool = False) -> Measure:
     if isinstance(path, Path):
         return [len(sizes), sum(sizes.values()), metadata, hash_some(list(sizes))]
     objects = path.fs.find(path.path, detail=True)
-    checksums = [_read_checksum(path, name, objects[name]) for name in sorted(objects)]
+    checksums = []
+    for name in sorted(objects):  # an object is only read if the server states no checksum
+        stated = next(filter(None, map(objects[name].get, CHECKSUMS)), None)
+        checksums.append(str(stated) if stated else hash_parts(path.fs.cat_file(name)))
     return [len(sizes), sum(sizes.values()), metadata, hash_values(checksums)]
-
-
-def _read_checksum(store: Any, name: str, facts: dict[str, Any]) -> str:
-    """Take the checksum that the server states for an object, or else read the object."""
-    stated = next(filter(None, map(facts.get, CHECKSUMS)), None)
-    return str(stated) if stated else hash_parts(store.fs.cat_file(name))
 
 
 def _is_own(folder: Location, name: str) -> bool:
@@ -103,7 +100,10 @@ def describe_damage(path: Location, recorded: Measure, is_thorough: bool = False
     if found[: len(recorded)] == recorded:
         return ""
     if is_thorough and isinstance(path, Path):
-        forget_hashes(path)  # so that the command which repairs it finds the fault too
+        # A fault of the disk changes no time, so the command that repairs it would trust the notes.
+        for file in (path, *path.rglob("*")):
+            with suppress(OSError):
+                _locate_note(file).unlink()
     if found[0] != recorded[0]:
         return f"it has {found[0]} files instead of {recorded[0]}"
     if found[1] != recorded[1]:
@@ -114,8 +114,9 @@ def describe_damage(path: Location, recorded: Measure, is_thorough: bool = False
 def hash_once(path: Path) -> str:
     """Compute the SHA-256 of a file, unless it is large and unchanged since it was last hashed."""
     state = path.stat()
-    if state.st_size < LARGE or not (note := _locate_note(path)):
+    if state.st_size < LARGE:
         return hash_file(path)
+    note = _locate_note(path)
     # Unlike the time of modification, that of the last change cannot be set back. Windows gives the
     # time of creation instead, so an edit that keeps the size and the time passes there.
     seen = [state.st_size, state.st_mtime_ns, state.st_ctime_ns, state.st_ino]
@@ -127,25 +128,12 @@ def hash_once(path: Path) -> str:
     digest = hash_file(path)
     if is_settled:
         with suppress(OSError):  # without a cache, the file is read each time
-            note.parent.mkdir(parents=True, exist_ok=True)
             write_json(note, {"seen": seen, "hash": digest})
     return digest
 
 
-def forget_hashes(path: Path) -> None:
-    """Have a file or a store read again, since a fault of the disk changes no time."""
-    for file in (path, *path.rglob("*")):
-        with suppress(OSError):
-            if note := _locate_note(file):
-                note.unlink()
-
-
-def _locate_note(path: Path) -> Path | None:
-    try:
-        cache = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    except RuntimeError:  # the user has no home
-        return None
-    return cache / "gdiv" / "hashes" / f"{hash_parts(os.fsencode(path.resolve()))[:32]}.json"
+def _locate_note(path: Path) -> Path:
+    return cache_folder("hashes") / f"{hash_parts(os.fsencode(path.resolve()))[:32]}.json"
 
 
 def list_folder(folder: Path) -> dict[str, Path]:

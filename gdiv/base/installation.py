@@ -21,14 +21,7 @@ PACKAGES = ("numpy", "numba", "scipy", "rasterio", "xarray", "torch")
 
 
 def checkout() -> Path | None:
-    """Return the root of the checkout from which this package is imported.
-
-    Returns
-    -------
-    Path or None
-        Folder with the catalog and the notebooks. It may have any name, since a clone is often
-        called ``gdiv`` itself. None for an installed wheel.
-    """
+    """Find the root of the clone from which gdiv is imported; None for an installed wheel."""
     root = PACKAGE.parent
     is_checkout = (root / "data_catalog.yaml").is_file() and (root / "notebooks").is_dir()
     return root if is_checkout else None

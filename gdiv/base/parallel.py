@@ -36,7 +36,7 @@ MAX_THREADS = 8
 #: The same for large results; in a stack, each thread holds the correlations of one pair.
 FEW_THREADS = 4
 #: Seconds after which a computation shows its progress.
-PATIENCE = 20
+PROGRESS_DELAY = 20
 #: Cause and fix by the name of Dask's error; the kernel of a notebook reports only the name.
 CLUSTER_FAILURES = {
     "KilledWorker": (
@@ -133,7 +133,7 @@ def _own_threads(items: int) -> int:
 
 
 def showing_progress(title: str) -> AbstractContextManager[Any]:
-    """Show a bar for each local computation of Dask that takes longer than `PATIENCE`."""
+    """Show a bar for each local computation of Dask that takes longer than `PROGRESS_DELAY`."""
     from tqdm import TqdmWarning, tqdm
 
     # In a notebook, this import asks for ipywidgets, which a plain bar does not need.
@@ -142,15 +142,17 @@ def showing_progress(title: str) -> AbstractContextManager[Any]:
 
     if threading.current_thread() is not threading.main_thread():  # Dask's callbacks are global
         return nullcontext()
-    return TqdmCallback(tqdm_class=tqdm, desc=title, unit="task", delay=PATIENCE, leave=False)
+    return TqdmCallback(tqdm_class=tqdm, desc=title, unit="task", delay=PROGRESS_DELAY, leave=False)
 
 
 def counting_blocks(blocks: Iterable[Item], total: int, title: str) -> Iterable[Item]:
-    """Show a bar for blocks that take longer than `PATIENCE`, unless gdiv's log reports them."""
+    """Show a bar for blocks after `PROGRESS_DELAY`, unless gdiv's log reports them."""
     from tqdm import tqdm
 
     is_quiet = total < 2 or logging.getLogger("gdiv.stack.blocks").isEnabledFor(logging.INFO)
-    return tqdm(blocks, title, total, leave=False, unit="block", delay=PATIENCE, disable=is_quiet)
+    return tqdm(
+        blocks, title, total, leave=False, unit="block", delay=PROGRESS_DELAY, disable=is_quiet
+    )
 
 
 def has_cluster() -> bool:
@@ -178,16 +180,10 @@ def map_tasks(
     items: Sequence[Item],
     name: str,
     max_threads: int = MAX_THREADS,
-    after_each: Callable[[], object] = lambda: None,
 ) -> list[Result]:
     """Call a function with each item in parallel (see `make_tasks`); results keep their order."""
     results: dict[int, Result] = {}
-
-    def keep(number: int, result: Result) -> None:
-        results[number] = result
-        after_each()
-
-    run_tasks(dict(enumerate(make_tasks(function, items, name))), keep, max_threads)
+    run_tasks(dict(enumerate(make_tasks(function, items, name))), results.__setitem__, max_threads)
     return [results[number] for number in sorted(results)]
 
 

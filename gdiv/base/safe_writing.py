@@ -173,22 +173,17 @@ def swap(source: Path, target: Path) -> None:
 def rename(source: Path, target: Path) -> None:
     """Give a file or folder another name; a folder that cannot be renamed is copied."""
     try:
-        _rename_patiently(source, target)
+        for pause in RENAME_PAUSES:  # Windows refuses while a virus scanner has the file open
+            with suppress(PermissionError):
+                source.replace(target)
+                return
+            time.sleep(pause)
+        source.replace(target)
     except OSError as error:
         # OverlayFS, the file system of containers, refuses that for every folder of the image.
         if error.errno != errno.EXDEV or source.is_symlink() or not source.is_dir():
             raise
         _move_by_copying(source, target)
-
-
-def _rename_patiently(source: Path, target: Path) -> None:
-    """Repeat a renaming, which Windows refuses while a virus scanner or a viewer has the file."""
-    for pause in RENAME_PAUSES:
-        with suppress(PermissionError):
-            source.replace(target)
-            return
-        time.sleep(pause)
-    source.replace(target)
 
 
 def _move_by_copying(source: Path, target: Path) -> None:

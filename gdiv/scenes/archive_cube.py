@@ -14,7 +14,7 @@ from gdiv.scenes.by_place import find_corner
 from gdiv.scenes.choose import list_tiles
 from gdiv.scenes.clouds import BARE, SNOW, UNKNOWN, WATER, hide_clouds, read_views
 from gdiv.scenes.cube import has_stated_offset, open_files
-from gdiv.scenes.fetch import Lattice, make_lattice
+from gdiv.scenes.fetch import Lattice
 from gdiv.scenes.item_tables import list_files
 from gdiv.scenes.sensors import FURTHER_BANDS, parse_baseline
 from gdiv.scenes.stac_items import Item, is_synthetic, read_id
@@ -115,7 +115,7 @@ def divide_grid(
     items: list[Item], files: pd.DataFrame, source: Source, grid: GeoBox, wanted: Mask | None = None
 ) -> Lattice:
     """Divide a grid by all items, so that any selection of `files` finds its squares cached."""
-    return make_lattice(files, grid, wanted, find_corner(items, source.image, grid))
+    return Lattice(files, grid, wanted, find_corner(items, source.image, grid))
 
 
 def open_scenes(
@@ -145,18 +145,7 @@ def open_scenes(
 
 
 def select_clear(cube: xr.Dataset) -> xr.Dataset:
-    """Make the cube of the paper's recipe from the first band of one with classifications.
-
-    Parameters
-    ----------
-    cube : xarray.Dataset
-        Scenes whose clouds have not been hidden.
-
-    Returns
-    -------
-    xarray.Dataset
-        As from `gdiv.load_cube`, lazily.
-    """
+    """Make the cube of `gdiv.load_cube` from the first band of scenes that have their clouds."""
     image = cube.reflectance.isel(band=0, drop=True)
     classes = read_views(cube)
     views = xr.where(image.notnull(), BARE if classes is None else xr.DataArray(classes), UNKNOWN)

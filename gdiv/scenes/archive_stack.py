@@ -23,7 +23,7 @@ from gdiv.scenes.archive_cube import choose_bands, divide_grid, open_scenes, sel
 from gdiv.scenes.choose import find_cloudiest, find_useless, list_scenes
 from gdiv.scenes.clouds import BARE, SHADE, SNOW, WATER, hide_clouds, to_view
 from gdiv.scenes.cube import correct_offsets, has_stated_offset, is_too_dark, read_tiles, thin_out
-from gdiv.scenes.fetch import LEAVE_OUT, estimate_bytes, list_missing, read_square, require_room
+from gdiv.scenes.fetch import estimate_bytes, list_missing, read_square, require_room
 from gdiv.scenes.load import File
 from gdiv.scenes.rasters import DamageError, is_remote
 from gdiv.scenes.stac_items import Item, is_synthetic
@@ -209,7 +209,8 @@ class ArchiveStack:
                 try:
                     facts = task.get()
                 except DamageError as error:
-                    facts = {"verdict": "drop", "reason": describe_loss(error)}
+                    _, _, cause = str(error).partition(UNREADABLE)  # without the scene's name
+                    facts = {"verdict": "drop", "reason": UNREADABLE + cause}
                     lost.append(name)
                     if len(lost) > most_lost:
                         raise SceneError(
@@ -225,12 +226,6 @@ class ArchiveStack:
         self._sizes.clear()
         self.table.loc[list(reasons), "verdict"] = "drop"
         self.table.loc[list(reasons), "reason"] = list(reasons.values())
-
-
-def describe_loss(error: DamageError) -> str:
-    """Give the reason for dropping a scene: its error without the name and without a remedy."""
-    _, _, cause = str(error).partition(UNREADABLE)
-    return UNREADABLE + cause.removesuffix(f"; {LEAVE_OUT}")
 
 
 def _group(files: pd.DataFrame) -> dict[str, Bands]:

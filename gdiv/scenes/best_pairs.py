@@ -9,10 +9,10 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.base.errors import LimitError
+from gdiv.base.errors import LimitError, SceneError
 from gdiv.catalog import Glacier
-from gdiv.scenes.clearest import require_enough
-from gdiv.scenes.pairs import choose_pairs, describe_pair, label_sets
+from gdiv.scenes.archive import suggest_sources
+from gdiv.scenes.pairs import choose_pairs, describe_pair
 
 #: Sets without which the paper's recipe cannot run, and their use.
 REQUIRED = {"validation": "is applied to", "train": "learns from"}
@@ -55,7 +55,12 @@ def admit_best(scenes: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
         reason=scenes.reason.mask(admitted, "used for lack of a better scene: " + scenes.reason),
     )
     if (scenes.verdict == "use").sum() < 2:
-        require_enough(scenes, glacier, glacier.years.required)
+        lines = [f"{row.id}: {row.reason}" for row in scenes.itertuples()]
+        years = glacier.years.required
+        if absent := sorted(set(years) - set(scenes.season_year.dropna())):
+            lines.append(f"the source has no scene of {absent}; {suggest_sources(years)}")
+        heading = f"too few usable scenes of {glacier.label}: at least two dates are needed."
+        raise SceneError("\n  ".join([heading, *lines]))
     return scenes
 
 
@@ -92,7 +97,7 @@ def choose_best_sets(
             )
         else:
             print(f"{name} gets no velocity from single pairs, since it has no suitable one")
-    return label_sets(**tables)
+    return pd.concat([table.assign(set=name) for name, table in tables.items()], ignore_index=True)
 
 
 def _list_sets(

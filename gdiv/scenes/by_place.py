@@ -97,22 +97,9 @@ def grid_around(
 
 
 def grid_of_items(items: list[Item], asset: str, glacier: Glacier) -> GeoBox:
-    """Make the grid of the archive's pixels within the glacier's box and the scenes.
+    """Make the grid of a study within its box and the scenes, with the pixels of an `asset`.
 
-    Parameters
-    ----------
-    items : list of dict
-        STAC items. The first with the most common size of pixels defines the grid, if possible in
-        the projection of the study.
-    asset : str
-        Asset whose pixels define the grid.
-    glacier : gdiv.catalog.Glacier
-        Glacier with the box and the projection.
-
-    Returns
-    -------
-    odc.geo.geobox.GeoBox
-        North-up grid whose sides are multiples of four pixels.
+    The first item with the most common size of pixels defines it, if possible in the study's CRS.
     """
     placed = _list_grids(items, asset, glacier.epsg)
     sizes = np.array([grid.affine.a for _, grid in placed])

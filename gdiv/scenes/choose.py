@@ -8,7 +8,6 @@ The stack weighs each scene and place itself, so it gets all that remain. The pa
 the clearest of them (`gdiv.scenes.clearest`).
 """
 
-import hashlib
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -19,6 +18,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError
+from gdiv.base.files import hash_parts
 from gdiv.catalog import Glacier, Source
 from gdiv.scenes.by_place import COARSEST, FINEST
 from gdiv.scenes.clouds import are_overcast
@@ -201,7 +201,7 @@ def find_useless(scenes: pd.DataFrame, max_scenes: int, close_pairs: int = 0) ->
             weight[_find_close_pairs(season, weight, close_pairs)] += 1
 
     # A fixed shuffle, so that equal scenes are not all taken from the start of a season.
-    hashes = scenes.id.map(lambda name: hashlib.sha256(name.encode()).hexdigest())
+    hashes = scenes.id.map(hash_parts)
     shuffled = weight[hashes.sort_values().index]
     ranks = shuffled.groupby(scenes.season_year).rank(method="first", ascending=False).sort_index()
     beyond = f"not among the {max_scenes} clearest scenes of its season"

@@ -21,11 +21,9 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 from scipy import ndimage
 
-from gdiv.base.errors import SceneError
 from gdiv.base.parallel import load_in_task
 from gdiv.catalog import Glacier, Source
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.scenes.archive import suggest_sources
 from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.choose import most_scenes_of
 from gdiv.scenes.pairs import list_possible_pairs
@@ -134,7 +132,7 @@ def judge_scenes(
         shares = judge_appearance(samples, scenes.used.date.dt.dayofyear.tolist())
         table.loc[scenes.used.index, shares.columns] = shares.to_numpy()
         _drop_obscured(table, glacier)
-    return drop_without_partner(table, glacier)
+    return _drop_without_partner(table, glacier)
 
 
 def _find_fault(scene: Any, glacier: Glacier) -> str:
@@ -174,13 +172,12 @@ def _drop_obscured(table: pd.DataFrame, glacier: Glacier) -> None:
             sets = remaining
 
 
-def drop_without_partner(table: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
+def _drop_without_partner(table: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
     """Drop the scenes without a partner in their orbit, unless the rule pairs any two orbits."""
     rule = glacier.pairing.rule
     used = table[table.verdict == "use"].fillna({"orbit": 0})
     # The annual rule needs two seasons in an orbit, and the rule of intervals two scenes.
     kinds = used.groupby("orbit")["season_year" if rule == "annual" else "id"].transform("nunique")
-    table = table.copy()
     for row, orbit in used.orbit[(kinds < 2) & (rule != "paper")].items():
         of_orbit = f" of orbit {orbit}" if orbit else ""
         in_season = " from another season" if rule == "annual" else ""
@@ -245,38 +242,3 @@ def _smooth(image: Image, sigma: float) -> Image:
     total = ndimage.gaussian_filter(np.where(valid, image, 0), sigma)
     weight = ndimage.gaussian_filter(valid.astype(np.float32), sigma)
     return np.divide(total, weight, out=np.full_like(total, np.nan), where=valid)
-
-
-def require_enough(table: pd.DataFrame, glacier: Glacier, years: list[int]) -> None:
-    """Raise a SceneError that lists the dropped scenes if too few remain, before long work.
-
-    Parameters
-    ----------
-    table : pandas.DataFrame
-        Scene table from `judge_scenes`.
-    glacier : gdiv.catalog.Glacier
-        Glacier whose pairing rule determines the number of scenes needed.
-    years : list of int
-        Season years to pair.
-    """
-    lost = table[table.verdict == "drop"]
-    is_annual = glacier.pairing.rule != "interval"
-    counts = (
-        table[table.verdict == "use"].groupby("season_year").size().reindex(years, fill_value=0)
-    )
-    if (counts >= (1 if is_annual else 2)).all():
-        return
-    groups = {f"{year}: {counts[year]} usable": lost[lost.season_year == year] for year in years}
-    if lost.season_year.isna().any():
-        groups["without a season"] = lost[lost.season_year.isna()]
-    lines = [
-        title + "".join(f"; {row.id}: {row.reason}" for row in rows.itertuples())
-        for title, rows in groups.items()
-    ]
-    if absent := [year for year in years if not (table.season_year == year).any()]:
-        lines.append(f"the source has no scene of {absent}; {suggest_sources(years)}")
-    need = "one scene in each of two seasons" if is_annual else "two scenes in one season"
-    heading = (
-        f"too few usable scenes of {glacier.label}: at least {need}, of one orbit, are needed."
-    )
-    raise SceneError("\n  ".join([heading, *lines]))

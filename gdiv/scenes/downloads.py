@@ -5,7 +5,6 @@ address, so that a busy server cannot change a result.
 """
 
 import gzip
-import hashlib
 import os
 import ssl
 import sys
@@ -25,7 +24,7 @@ from tqdm import TqdmWarning, tqdm
 from urllib3 import Retry
 
 from gdiv.base.errors import redacted, short_message
-from gdiv.base.files import cache_folder
+from gdiv.base.files import cache_folder, hash_file, hash_parts
 from gdiv.base.installation import __version__
 from gdiv.base.safe_writing import replacing
 
@@ -100,7 +99,8 @@ def read_first(addresses: Sequence[str], read: Callable[[str], Content]) -> Cont
             return read(address)
         except (OSError, ValueError) as error:
             faults.append(f"{redacted(address)} ({describe_failure(error)})")
-            if not _is_missing(error):
+            is_absent = isinstance(error, StatusError) and error.status in MISSING
+            if not (is_absent or isinstance(error, FileNotFoundError)):
                 failed_name = _file_name(address)
     raise AddressError("; ".join(faults) or "it is switched off in the catalog")
 
@@ -116,12 +116,6 @@ def check_status(response: requests.Response) -> None:
     """Raise a `StatusError` unless a request has succeeded."""
     if not response.ok:
         raise StatusError(response.status_code)
-
-
-def _is_missing(error: Exception) -> bool:
-    if isinstance(error, StatusError):
-        return error.status in MISSING
-    return isinstance(error, FileNotFoundError)
 
 
 def _file_name(address: str) -> str:
@@ -184,11 +178,7 @@ def fetch_file(addresses: Sequence[str], sha256: str | None = None) -> str:
 
 
 def _cached_file(url: str) -> Path:
-    return cache_folder("outlines") / f"{_digest(url)}-{_file_name(url)}"
-
-
-def _digest(key: str) -> str:
-    return hashlib.sha256(key.encode()).hexdigest()[:16]
+    return cache_folder("outlines") / f"{hash_parts(url)[:16]}-{_file_name(url)}"
 
 
 def _download(url: str, sha256: str | None) -> str:
@@ -228,7 +218,7 @@ def _is_intact(path: Path, suffix: str) -> bool:
 
 
 def _verify(path: str, sha256: str | None) -> None:
-    if sha256 and (actual := pooch.file_hash(path)) != sha256:
+    if sha256 and (actual := hash_file(Path(path))) != sha256:
         raise ValueError(f"its SHA-256 is {actual}, not the outline_sha256 of the catalog")
 
 
@@ -237,7 +227,7 @@ def cached_reply(question: str, request: Callable[[], bytes]) -> bytes:
 
     The checksum of gzip reveals a damaged file, which is requested again.
     """
-    file = cache_folder("replies") / f"{_digest(question)}.gz"
+    file = cache_folder("replies") / f"{hash_parts(question)[:16]}.gz"
     with suppress(OSError, EOFError, zlib.error):
         if stored := gzip.decompress(file.read_bytes()):
             return stored

@@ -3,7 +3,6 @@
 After a failed request, the next run therefore resumes.
 """
 
-import hashlib
 import math
 import shutil
 import threading
@@ -25,7 +24,7 @@ from odc.geo.geobox import GeoBox
 from rasterio.io import DatasetReader
 
 from gdiv.base.errors import FixableError, short_message
-from gdiv.base.files import cache_folder
+from gdiv.base.files import cache_folder, hash_parts
 from gdiv.base.safe_writing import replacing
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.windows import Window, shape_of
@@ -80,18 +79,18 @@ class Lattice:
     """The squares of a grid that lie near the `wanted` pixels, by default all.
 
     One square begins at `corner`, as the blocks of the files do. Another outline therefore needs
-    the same squares.
+    the same squares. Local `files` are not cached, and get larger squares, which read faster.
     """
 
     def __init__(
         self,
+        files: pd.DataFrame,
         grid: GeoBox,
         wanted: Mask | None = None,
         corner: tuple[float, float] | None = None,
-        side: int = CHUNK,
     ) -> None:
         self.grid = grid
-        self.side = side
+        self.side = side = CHUNK if any(map(is_remote, files.link)) else BLOCK * CHUNK
         column, row = ~grid.affine @ corner if corner else (0, 0)
         #: Position of the grid's first pixel from the corner.
         self.start = top, left = -round(row), -round(column)
@@ -124,18 +123,6 @@ class Lattice:
         top, left = corners.min(0)
         height, width = np.ptp(corners, axis=0) + self.side
         return GeoBox((height, width), self.grid.translate_pix(left, top).affine, self.grid.crs)
-
-
-def make_lattice(
-    files: pd.DataFrame,
-    grid: GeoBox,
-    wanted: Mask | None = None,
-    corner: tuple[float, float] | None = None,
-) -> Lattice:
-    """Divide a grid for some files. Local ones are not cached, and larger squares read faster."""
-    if any(map(is_remote, files.link)):
-        return Lattice(grid, wanted, corner)
-    return Lattice(grid, wanted, side=BLOCK * CHUNK)
 
 
 def open_numbers(files: Sequence[File], lattice: Lattice) -> da.Array:
@@ -226,8 +213,8 @@ def _cached_paths(file: File, lattice: Lattice, squares: Sequence[Square]) -> li
     """Name squares in the cache of this machine, which may be a worker of a cluster."""
     grid = lattice.grid
     content = [str(file[key]) for key in ("link", "version", "number", "band", "nodata")]
-    identity = repr([*content, str(grid.crs), float(grid.affine.a)]).encode()
-    stem = cache_folder(FOLDER) / hashlib.sha256(identity).hexdigest()[:32]
+    identity = repr([*content, str(grid.crs), float(grid.affine.a)])
+    stem = cache_folder(FOLDER) / hash_parts(identity)[:32]
     corners = [grid.affine @ (left, top) for top, left in map(lattice.locate, squares)]
     return [Path(f"{stem}_{east:.2f}_{north:.2f}.npz") for east, north in corners]
 

@@ -1,4 +1,8 @@
-"""Turn a folder of scenes into the table of files of `gdiv.scenes.load`."""
+"""Turn a folder of scenes into the table of files of `gdiv.scenes.load`.
+
+Files of one time are copies, tiles or rivals. Copies are dropped and tiles are joined. Rivals show
+different things, so the user must choose.
+"""
 
 import re
 import warnings
@@ -6,46 +10,52 @@ from collections.abc import Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from datetime import date
+from itertools import combinations
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import InputError, check_limit, counted, short_message
-from gdiv.scenes.bands import (
-    BY_NUMBER,
-    CHOOSE_BAND,
-    GUESSED,
-    ONLY,
-    Choice,
-    Row,
-    add_frames,
-    choose_layers,
-    describe_lack,
-    group_by,
-    make_row,
-)
 from gdiv.scenes.companions import SCENE_LIST
 from gdiv.scenes.item_files import read_collection
 from gdiv.scenes.listing import (
+    BY_NUMBER,
+    CHOOSE_BAND,
     DAMAGED,
+    GUESSED,
     LEFT_OUT,
     MASK,
+    ONLY,
     OTHER_FILE,
     SUFFIXES,
+    Choice,
     Listed,
+    Row,
+    add_frames,
+    choose_layers,
     choose_time,
+    describe_lack,
     find_mask,
-    folder_of,
-    list_files,
+    group_by,
+    list_fates,
+    make_row,
     match_scene_list,
     narrow_to_band,
     rank_form,
     scene_key,
 )
-from gdiv.scenes.placing import metric_grid
-from gdiv.scenes.rasters import DamageError, Layer, NoSceneError, list_layers, reporting_damage
-from gdiv.scenes.same_time import describe_rivals, find_rivals, without_copies
+from gdiv.scenes.load import FILL_VALUES, hide_voids
+from gdiv.scenes.placing import SIMILAR, metric_grid
+from gdiv.scenes.rasters import (
+    DamageError,
+    Layer,
+    NoSceneError,
+    list_layers,
+    open_raster,
+    reporting_damage,
+)
 from gdiv.scenes.sensors import mask_kind, orbit_in_name, parse_baseline
 from gdiv.scenes.stac_items import Properties, dictionary
 
@@ -55,6 +65,11 @@ UNUSED_MASK = f"{LEFT_OUT}a cloud mask of no scene, or a further one"
 
 #: Number of faults that are listed at once.
 MAX_FAULTS = 20
+#: Tile of Sentinel-2 or HLS, or path and row of Landsat, in a name.
+TILE = re.compile(r"(?<![a-z0-9])(t?\d\d[c-x][a-z]{2}|\d{6})(?![a-z0-9])", re.I)
+#: Part of an image that only one of two tiles shows; bands differ by a seam of a few pixels. It is
+#: measured on an image with this side.
+DIFFERENT, FOOTPRINT = 0.1, 64
 
 
 @dataclass
@@ -79,9 +94,10 @@ class Folder:
     def __init__(self, source: Path, needs_dates: bool = True) -> None:
         if not source.exists():
             raise InputError(f"the folder {source} does not exist")
-        self.source, self.root = source, folder_of(source)
+        self.source = source
+        self.root = source.parent if source.is_file() or source.suffix == ".zarr" else source
         self._needs_dates = needs_dates
-        files = list_files(source)
+        files = list_fates(source)
         self._images = [path for path, fate in files.items() if not fate]
         self._masks = [path for path, fate in files.items() if fate == MASK]
         self._listed, self._missing = match_scene_list(self.root, list(files))
@@ -116,14 +132,14 @@ class Folder:
         for own in group_by(rows, lambda row: row["time"]):
             best = min(row["rank"] for row in own)
             placed = [row for row in own if row["rank"] == best and self._place(row, search)]
-            tiles = without_copies(placed, search.fates)
-            rivals += find_rivals(tiles)
+            tiles = _without_copies(placed, search.fates)
+            rivals += _find_rivals(tiles)
             search.rows += tiles
         search.days_without -= {row["time"].date() for row in rows if row["time"]}
 
         # 3. List what keeps these files from being one series of scenes.
         search.fates |= {name: f"{LEFT_OUT}it {lack}" for name, lack in lacking.items()}
-        search.faults += describe_rivals(rivals) + _describe_guesses(search.rows)
+        search.faults += _describe_rivals(rivals) + _describe_guesses(search.rows)
         search.faults += [
             f"{SCENE_LIST} names the file {cell}, which does not exist" for cell in self._missing
         ]
@@ -291,12 +307,6 @@ class Folder:
         return "metric" in row
 
 
-def _fate_of(name: str, error: InputError) -> str:
-    """Shorten the message of an error to a fate that files can share."""
-    reason = re.sub(f"^{re.escape(name)} ", "it ", str(error))
-    return LEFT_OUT + reason + (DAMAGED if isinstance(error, DamageError) else "")
-
-
 def _describe_guesses(rows: list[Row]) -> list[str]:
     if all(row["rank"] >= ONLY for row in rows):
         return []
@@ -329,3 +339,66 @@ def _read_stated(folder: Path) -> dict[Path, Properties]:
 def _indent(lines: Sequence[str]) -> str:
     more = [f"and {len(lines) - MAX_FAULTS} more"] if len(lines) > MAX_FAULTS else []
     return "".join(f"\n  {line}" for line in [*lines[:MAX_FAULTS], *more])
+
+
+def _fate_of(name: str, error: InputError) -> str:
+    """Shorten the message of an error to a fate that files can share."""
+    reason = re.sub(f"^{re.escape(name)} ", "it ", str(error))
+    return LEFT_OUT + reason + (DAMAGED if isinstance(error, DamageError) else "")
+
+
+def _without_copies(rows: list[Row], fates: dict[str, str]) -> list[Row]:
+    """Drop the coarser versions of a named band, and note the `fates` of worse forms of a tile."""
+    if rows and rows[0]["rank"] < BY_NUMBER:
+        finest = min(row["resolution"] for row in rows)
+        rows = [row for row in rows if row["resolution"] <= SIMILAR * finest]
+    kept = []
+    for copies in group_by(rows, _extent):
+        best = min(copies, key=lambda row: row["form"])
+        for row in copies:
+            if row["form"] == best["form"]:
+                kept.append(row)
+            else:
+                fates[row["file"]] = f"{LEFT_OUT}it has the time and position of {best['id']}"
+    return kept
+
+
+def _find_rivals(rows: list[Row]) -> list[list[Row]]:
+    """Find the groups of files that cannot be tiles of one image."""
+    is_unnamed = any(row["rank"] >= BY_NUMBER for row in rows)
+    if is_unnamed and len({(row["dtype"], row["bands"]) for row in rows}) > 1:
+        return [rows]
+    return [own for own in group_by(rows, _extent) if len(own) > 1 and not _are_tiles(own)]
+
+
+def _extent(row: Row) -> tuple[Any, ...]:
+    return row["metric"].crs, *np.round(row["metric"].boundingbox, 3)
+
+
+def _are_tiles(rows: list[Row]) -> bool:
+    """Check that files of one extent differ only in the tile that they name, or in their gaps."""
+    if len({TILE.sub("", row["id"]) for row in rows}) == 1:
+        return True
+    add_frames(rows)
+    shown = []
+    for row in rows:
+        try:
+            with open_raster(row["link"]) as file:
+                numbers = file.read(row["number"], out_shape=(FOOTPRINT, FOOTPRINT), masked=True)
+        except OSError:  # the check of all pixels leaves this file out
+            continue
+        voids = [0, *FILL_VALUES, row["nodata"]]
+        shown.append(np.isfinite(hide_voids(numbers.filled(0), voids)))
+    return all((one != other).mean() > DIFFERENT for one, other in combinations(shown, 2))
+
+
+def _describe_rivals(rivals: list[list[Row]]) -> list[str]:
+    """State one fault for all groups of rivals, if there are any."""
+    if not rivals:
+        return []
+    names = ", ".join(row["id"] for row in rivals[0])
+    others = f", as do the files of {counted(len(rivals) - 1, 'other scene')}" if rivals[1:] else ""
+    return [
+        f"{names} have the same time and are no tiles of one image{others}; name a band that only "
+        f"one of them has with --bands NAME, or move the others away"
+    ]

@@ -16,15 +16,14 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import InputError, check_limit, counted, listed
 from gdiv.base.home import expanding_home
 from gdiv.base.parallel import in_parallel
-from gdiv.scenes.bands import GUESSED, ONLY, Row, group_by
 from gdiv.scenes.clouds import hide_clouds, with_masks
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.cube import has_stated_offset, is_too_dark, open_files
 from gdiv.scenes.elevation import TERRAIN_FILE, open_elevation
-from gdiv.scenes.fetch import make_lattice
+from gdiv.scenes.fetch import Lattice
 from gdiv.scenes.folder import Folder, Search
-from gdiv.scenes.listing import DAMAGED, LEFT_OUT
-from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
+from gdiv.scenes.listing import DAMAGED, GUESSED, LEFT_OUT, ONLY, Row, group_by
+from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, draw_masks
 from gdiv.scenes.outlines import read_area
 from gdiv.scenes.passes import are_newest, find_passes
 from gdiv.scenes.placing import (
@@ -131,7 +130,6 @@ def open_folder(
     outline = find_companion(folder.root, "outline.geojson") if outline is None else outline
     if outline is None:
         raise InputError(f"{folder.root} has no file named outline; name one: --outline FILE")
-    check_margin(margin)
     when = images.time.iloc[len(images) // 2]
     whole = spanning_grid(_choose_pixels(images), set(images.metric))
     ice = read_area(outline, "outline", whole, when)
@@ -282,7 +280,7 @@ def _open_passes(files: pd.DataFrame, grid: GeoBox) -> xr.Dataset:
     files = files[files.scene.isin(images.scene)]
     bands = [band for band in dict.fromkeys(files.band) if band not in CLASSES]
     facts = {"time": "last", "orbit": "last", "baseline": "last", "resolution": "max"}
-    cube = open_files(files, images.groupby("scene").agg(facts), bands, make_lattice(files, grid))
+    cube = open_files(files, images.groupby("scene").agg(facts), bands, Lattice(files, grid))
     if resampled := _describe_resampling(images, grid):
         cube.attrs["resampled"] = resampled
     if images.is_synthetic.any():

@@ -111,7 +111,9 @@ def register_on_agreeing_ground(
     )
     if moving < HARMLESS and not ambiguous:
         return plain
-    ground = stable & _to_pixels(agrees, stable.shape)
+    # The rest of a row or column of pixels belongs to its last cell.
+    rows, columns = (np.arange(side) // CELL for side in stable.shape)
+    ground = stable & agrees.take(rows, 0, mode="clip").take(columns, 1, mode="clip")
     shift = measure_shift(reference, secondary, ground)
     change = np.linalg.norm([shift[key] - plain.shift[key] for key in ("shift_x", "shift_y")])
     if len(groups) == 1 and change < NEGLIGIBLE and not plain.is_doubtful:  # the rest is noise
@@ -199,15 +201,6 @@ def _pool(flow: Flow, ground: Mask) -> Image:
         if filled.any():
             cells[row, filled] = np.nanmedian(values[filled], axis=-1)
     return cells
-
-
-def _to_pixels(cells: Mask, shape: tuple[int, ...]) -> Mask:
-    """Pixels of some cells; the rest of a row or column belongs to its last cell."""
-    rows, columns = (
-        np.minimum(np.arange(side) // CELL, count - 1)
-        for side, count in zip(shape, cells.shape, strict=True)
-    )
-    return cells[np.ix_(rows, columns)]
 
 
 def find_groups(vectors: Image) -> list[Group]:

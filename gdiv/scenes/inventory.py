@@ -12,6 +12,7 @@ from typing import TypeAlias
 import geopandas as gpd
 
 from gdiv.base.errors import InputError, redacted
+from gdiv.base.home import expand_home
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.scenes import rgi
 from gdiv.scenes.companions import VECTOR_SUFFIXES
@@ -131,7 +132,7 @@ def is_outline(glacier: object) -> bool:
 def read_own_glacier(shapes: Shapes, services: Services, when: datetime) -> FoundGlacier:
     """Read the user's outline nearest to a date; all ice of the inventory is its neighbour."""
     is_local = isinstance(shapes, str) and "://" not in shapes and not shapes.startswith("/vsi")
-    if is_local and not os.path.exists(os.path.expanduser(shapes)):  # noqa: PTH110, PTH111
+    if is_local and not os.path.exists(expand_home(shapes)):  # noqa: PTH110
         raise InputError(
             f"the outline {redacted(str(shapes))} does not exist; check its path. In the name of a "
             f"glacier, write a space after a dot or a slash"
@@ -203,7 +204,7 @@ def _look_up(text: str, inventory: Inventory) -> FoundGlacier:
     year = str(row.src_date)[:4]
     columns = ["rgi_id", "name", "geometry"]
     return FoundGlacier(
-        name=_name_of(outline),
+        name=" ".join("".join(outline["name"].dropna()).split()) or row.rgi_id,
         outline=outline[columns],
         neighbours=neighbours[columns],
         identifier=row.rgi_id,
@@ -222,10 +223,6 @@ def _warn_of_sector(outline: gpd.GeoDataFrame, others: gpd.GeoDataFrame) -> None
             "ice; for a whole ice cap, give a file with all its outlines, or use gdiv region",
             stacklevel=3,
         )
-
-
-def _name_of(outline: gpd.GeoDataFrame) -> str:
-    return " ".join("".join(outline["name"].dropna()).split()) or outline.rgi_id.iloc[0]
 
 
 def _select_at(inventory: Inventory, longitude: float, latitude: float) -> gpd.GeoDataFrame:

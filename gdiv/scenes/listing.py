@@ -1,26 +1,37 @@
-"""List the files of a folder, and tell by their names which of them may be scenes."""
+"""Find the scenes among the files of a folder: by their names, by ``scenes.csv``, and by band."""
 
 import os
 import re
 import tarfile
+import warnings
 import zipfile
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
 from datetime import date
 from pathlib import Path, PurePosixPath
-from typing import NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
+import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import InputError
-from gdiv.scenes.bands import group_by
+from gdiv.pixels.enlargement import ENLARGED, SIDE, measure_enlargement
 from gdiv.scenes.companions import SCENE_LIST, find_companion
 from gdiv.scenes.dates import date_in_name, plain_text
 from gdiv.scenes.elevation import TERRAIN_FILE
-from gdiv.scenes.rasters import DRIVERS, OWN_FILE, PICTURE, stored_file
-from gdiv.scenes.sensors import CLEANED, MASK_NAME, is_mask, rank_name
-from gdiv.scenes.tables import read_scene_list
+from gdiv.scenes.rasters import (
+    DRIVERS,
+    OWN_FILE,
+    PICTURE,
+    Layer,
+    find_frames,
+    open_raster,
+    stored_file,
+)
+from gdiv.scenes.sensors import CLEANED, MASK_NAME, find_band, is_mask, parse_orbit, rank_name
+from gdiv.scenes.sheets import read_sheet
+from gdiv.scenes.tables import Table, as_text
 
 #: Endings of GeoTIFF, and of the JPEG 2000 of Sentinel-2 products.
 SUFFIXES = (".tif", ".tiff", ".jp2")
@@ -56,6 +67,34 @@ OTHER_FILE = (
 LEFT_OUT = "left out: "
 DAMAGED = "; download it again"
 
+#: Usual headings of ``scenes.csv``.
+SCENE_HEADINGS = {
+    "file": "file file(name|path)?s? (image|scene)(file|name|id)? path datei(name)? fichier name",
+    "date": "date date(time|utc) (acq|acquisition|sensing|image|scene)date(time)? "
+    "date(of)?acqui.* (aufnahme)?datum acquired timestamp (acquisition|sensing)time day time",
+    "orbit": "orbit (rel|relative)orbit(number|no)? orbit(number|no|nr|e) track wrspath",
+}
+#: A row of the table of files of `gdiv.scenes.load`, while it is being made.
+Row = dict[str, Any]
+Thing = TypeVar("Thing")
+#: Note for files of several bands without a known name.
+FIRST_BAND = (
+    "no band is described as near infrared, so the first one is matched; choose another by its "
+    "number: band=N, or --bands N. Bands with enlarged pixels are skipped"
+)
+CHOOSE_BAND = "choose one: --bands NUMBER or NAME"
+#: Ranks below those of all names: a number, the only band of a file, and the first of several.
+BY_NUMBER, ONLY, GUESSED = 100, 101, 102
+
+
+class Choice(NamedTuple):
+    """The layer of a file that is taken for a band, and how well its name fits; 0 is best."""
+
+    layer: Layer
+    rank: int
+    #: Descriptions of all layers of the file at that time, which its tiles share.
+    bands: tuple[str, ...] = ()
+
 
 class Listed(NamedTuple):
     """The row of ``scenes.csv`` for one file."""
@@ -64,12 +103,7 @@ class Listed(NamedTuple):
     orbit: int = 0
 
 
-def folder_of(source: Path) -> Path:
-    """Return a folder of scenes, or the folder of one file that holds them all."""
-    return source.parent if source.is_file() or source.suffix == ".zarr" else source
-
-
-def list_files(source: Path) -> dict[Path, str]:
+def list_fates(source: Path) -> dict[Path, str]:
     """Give each file of a folder or archive the reason why it is no scene; empty for an image."""
     is_folder = source.is_dir() and source.suffix != ".zarr"
     fates = dict(sorted(_walk(source, set()) if is_folder else _unpack(source)))
@@ -209,7 +243,7 @@ def read_date(path: Path) -> pd.Timestamp | None:
     """
     products = [part[:-5] for part in path.parent.parts if part.upper().endswith(".SAFE")]
     with suppress(InputError):
-        return _first_date([*products[-1:], path.stem])
+        return next(filter(None, map(date_in_name, [*products[-1:], path.stem])), None)
     return None
 
 
@@ -225,11 +259,8 @@ def choose_time(
         adds_time_of_day = named is not None and named.normalize() == listed
         return named if adds_time_of_day else listed
     folders = (path.relative_to(top) if top else path).parent.parts
-    return stated or named or _first_date([path.stem, *reversed(folders)])
-
-
-def _first_date(names: list[str]) -> pd.Timestamp | None:
-    return next(filter(None, map(date_in_name, names)), None)
+    dates = filter(None, map(date_in_name, [path.stem, *reversed(folders)]))
+    return stated or named or next(dates, None)
 
 
 def match_scene_list(folder: Path, files: list[Path]) -> tuple[dict[Path, Listed], list[str]]:
@@ -249,19 +280,33 @@ def match_scene_list(folder: Path, files: list[Path]) -> tuple[dict[Path, Listed
 
     rows: dict[Path, Listed] = {}
     missing = []
-    table = read_scene_list(table_file)
-    for number, cell, time, orbit in table[["file", "time", "orbit"]].itertuples():
-        row = Listed(None if pd.isna(time) else time, 0 if pd.isna(orbit) else int(orbit))
+    table = Table(read_sheet(table_file, SCENE_HEADINGS), SCENE_HEADINGS, "scene")
+    for number, cell, row in _read_scene_list(table):
         paths = _resolve_cell(cell, folder, by_name)
         if paths is None:
             missing.append(cell)
         for path in paths or []:
             if rows.setdefault(path, row) != row:
-                raise InputError(
-                    f"{table_file.name}, row {number}: an earlier row lists {path.name} with other "
-                    f"values; remove one"
+                raise table.fault(
+                    number, "file", "an earlier row lists with other values; remove one"
                 )
     return rows, missing
+
+
+def _read_scene_list(table: Table) -> Iterator[tuple[int, str, Listed]]:
+    """Yield the number of each row, its file, and its time and orbit as far as it states them."""
+    if "file" not in table.cells:
+        raise InputError(f"{table.name} has no column file; {table.list_headings()}; add one")
+    if not {"date", "orbit"} & set(table.cells):
+        message = f"{table.name} has no column date or orbit; {table.list_headings()}"
+        warnings.warn(message, stacklevel=2)
+    times = table.dates("date").dropna().to_dict() if "date" in table.cells else {}
+    orbits = table.parse("orbit", parse_orbit).to_dict() if "orbit" in table.cells else {}
+    for number in table.cells.index:
+        name = as_text(table.column("file")[number]).replace("\\", "/").removeprefix("./")
+        if not name:
+            raise table.fault(number, "file", "is empty; name the file, or remove the row")
+        yield number, name, Listed(times.get(number), orbits.get(number) or 0)
 
 
 def _resolve_cell(cell: str, folder: Path, by_name: dict[str, list[Path]]) -> list[Path] | None:
@@ -279,3 +324,83 @@ def _resolve_cell(cell: str, folder: Path, by_name: dict[str, list[Path]]) -> li
         if is_certain or os.path.exists(folder / end):  # noqa: PTH110  (it may be no valid name)
             return paths
     return None
+
+
+def group_by(things: Iterable[Thing], key: Callable[[Thing], Hashable]) -> list[list[Thing]]:
+    """Group things by a key, in their order."""
+    groups: dict[Hashable, list[Thing]] = {}
+    for thing in things:
+        groups.setdefault(key(thing), []).append(thing)
+    return list(groups.values())
+
+
+def choose_layers(layers: list[Layer], band: str, name: str, folder: str) -> list[Choice]:
+    """Choose the layer of a band at each time of a file; none if the file lacks that band.
+
+    An empty `band` means the near infrared, or else any band. The `name` of the file may name its
+    only band, and it or its `folder` may name the sensor.
+    """
+    times = group_by(layers, lambda layer: layer.time)
+    if len(times) > 1 and not layers[0].is_variable:  # a number or a full name is one dated band
+        for layer in layers:
+            if band in (layer.description, str(layer.number)):
+                return [Choice(layer, 0)]
+    return [
+        choice._replace(bands=tuple(layer.description for layer in own))
+        for own in times
+        if (choice := _choose_layer(own, band, name, f"{folder}/{name}"))
+    ]
+
+
+def _choose_layer(layers: list[Layer], band: str, name: str, context: str) -> Choice | None:
+    texts = [layer.description for layer in layers]
+    number = find_band(texts, band, context)
+    if number and not band.isdecimal():
+        rank = rank_name(texts[number - 1], band, " ".join([context, *texts]))
+        return Choice(layers[number - 1], rank or 0)
+
+    images = [layer for layer in layers if not is_mask(layer.description)] or layers
+    rank = rank_name(name, band, context)
+    if len(images) == 1 and rank is not None:
+        return Choice(images[0], rank)
+    if band:
+        return Choice(layers[number - 1], BY_NUMBER) if number else None
+    if len(images) == 1:
+        return Choice(images[0], ONLY)
+    # The order of variables means nothing.
+    is_ordered = all(layer.link == images[0].link for layer in images)
+    return Choice(_find_sharp(images), GUESSED) if is_ordered else None
+
+
+def _find_sharp(layers: list[Layer]) -> Layer:
+    """Find the first band whose pixels are not enlarged; Sentinel-2's own first has 60 m."""
+    sizes: list[float] = []
+    with open_raster(layers[0].link, any_format=True) as file:
+        centre = tuple((max(n // 2 - SIDE, 0), min(n // 2 + SIDE, n)) for n in file.shape)
+        for layer in layers:
+            sizes.append(measure_enlargement(file.read(layer.number, window=centre).real))
+            if sizes[-1] == 1:
+                break
+    is_sharp = np.less(sizes, ENLARGED * min(sizes))
+    return layers[int(is_sharp.argmax())]
+
+
+def describe_lack(layers: list[Layer], band: str) -> str:
+    """Continue a sentence about a file that lacks a band, with those that it has."""
+    texts = [layer.description for layer in layers if layer.time == layers[0].time]
+    own = ", ".join(f"{number} {text}".strip() for number, text in enumerate(texts, 1))
+    return f"has no band {band or 'described as near infrared'} among {own}"
+
+
+def make_row(choice: Choice, name: str) -> Row:
+    """Make the columns of the table of files that a header gives."""
+    layer, rank, bands = choice
+    return layer._asdict() | {"id": name, "band": "image", "rank": rank, "bands": bands}
+
+
+def add_frames(rows: Iterable[Row]) -> None:
+    """Give each row the value of its frame as ``nodata``; each file is opened once."""
+    for own in group_by(rows, lambda row: row["link"]):
+        frames = find_frames(own[0]["link"], [row["number"] for row in own])
+        for row, frame in zip(own, frames, strict=True):
+            row["nodata"] = frame

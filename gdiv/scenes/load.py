@@ -102,12 +102,24 @@ def read_numbers(
     """
     import stackstac  # it takes half a second, and commands that read no pixel do not need it
 
+    epsg = grid_crs(grid).epsg or ANY_PLANE
+    step, _, left, _, _, top = grid.affine[:6]
+    bounds = left, top - step * grid.height, left + step * grid.width, top
+    position = {"proj:epsg": epsg, "proj:bbox": bounds}
+    items = [
+        {
+            "id": file["id"],
+            "properties": {"datetime": pd.Timestamp(file["time"]).isoformat()},
+            "assets": {"image": {"href": _write_vrt(file, grid), **position}},
+        }
+        for file in files
+    ]
     numbers = stackstac.stack(
-        make_items(files, grid),
+        items,
         assets=["image"],
-        epsg=grid_crs(grid).epsg or ANY_PLANE,
-        bounds=_bounds(grid),
-        resolution=grid.affine.a,
+        epsg=epsg,
+        bounds=bounds,
+        resolution=step,
         snap_bounds=False,
         chunksize=chunks,
         dtype=np.dtype(np.float32),
@@ -137,38 +149,7 @@ def hide_voids(numbers: Image, voids: Any) -> Image:
     return np.where(np.isin(numbers, voids) | np.isinf(numbers), np.float32("nan"), numbers)
 
 
-def make_items(files: Sequence[File], grid: GeoBox) -> list[dict[str, Any]]:
-    """Describe files as STAC items with the asset ``image``, as stackstac needs them.
-
-    Parameters
-    ----------
-    files : sequence of mapping
-        Rows of a table of files.
-    grid : odc.geo.geobox.GeoBox
-        Grid on which they are read.
-
-    Returns
-    -------
-    list of dict
-        One item for each row.
-    """
-    position = {"proj:epsg": grid_crs(grid).epsg or ANY_PLANE, "proj:bbox": _bounds(grid)}
-    return [
-        {
-            "id": file["id"],
-            "properties": {"datetime": pd.Timestamp(file["time"]).isoformat()},
-            "assets": {"image": {"href": _describe(file, grid), **position}},
-        }
-        for file in files
-    ]
-
-
-def _bounds(grid: GeoBox) -> tuple[float, float, float, float]:
-    step, _, left, _, _, top = grid.affine[:6]
-    return left, top - step * grid.height, left + step * grid.width, top
-
-
-def _describe(file: File, grid: GeoBox) -> str:
+def _write_vrt(file: File, grid: GeoBox) -> str:
     """Write the VRT that shows a file on a grid: cut where that is possible, or else warped."""
     stored = in_projection(file["grid"] or grid, grid)  # an item may state no grid
     void = float(list_voids(file)[0])
@@ -179,10 +160,12 @@ def _describe(file: File, grid: GeoBox) -> str:
     mapping = map_pixels(stored, grid)
     if mapping is not None and _can_cut(mapping, file):
         window = WINDOW.format(mapping, mapping.a * grid.width, mapping.e * grid.height, grid)
-        return VRT.format(grid=grid, position=position, void=void, sources=_select(file, window))
+        return VRT.format(
+            grid=grid, position=position, void=void, sources=_write_sources(file, window)
+        )
 
     is_classes = file["band"] in CLASSES
-    sources = _select(file, FILL_TO_VOID.format(void=void))
+    sources = _write_sources(file, FILL_TO_VOID.format(void=void))
     return WARPED.format(
         grid=grid,
         position=position,
@@ -198,7 +181,7 @@ def _describe(file: File, grid: GeoBox) -> str:
     )
 
 
-def _select(file: File, options: str) -> str:
+def _write_sources(file: File, options: str) -> str:
     """Write the sources of a VRT: one band, without the gaps that its file or its row states."""
     number, nodata = file["number"], float(file["nodata"])
     if np.isnan(nodata):

@@ -180,18 +180,7 @@ def leave_out_water(masks: xr.Dataset, cube: xr.Dataset) -> xr.Dataset:
 
 
 def around_ice(glacier: Mask, stable: Mask) -> Mask:
-    """Select the ice, its surroundings, and enough of the nearest stable ground to judge a pair.
-
-    Parameters
-    ----------
-    glacier, stable : ndarray of bool, shape (H, W)
-        Masks of `gdiv.make_masks`.
-
-    Returns
-    -------
-    ndarray of bool, shape (H, W)
-        Pixels within 100 pixels of the ice, or more if these have under 50,000 of stable ground.
-    """
+    """Select the ice, its surroundings, and enough of the nearest stable ground to judge a pair."""
     distance = np.asarray(cv2.distanceTransform((~glacier).astype(np.uint8), cv2.DIST_L2, 3))
     ground = np.sort(distance[stable])[:ENOUGH_GROUND]
     return np.asarray(distance <= ground.max(initial=NEAR))

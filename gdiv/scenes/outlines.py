@@ -2,7 +2,6 @@
 
 import io
 import json
-import os
 import re
 import zipfile
 from collections.abc import Sequence
@@ -17,6 +16,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit, redacted
+from gdiv.base.home import expand_home
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
 from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.downloads import fetch_file, refuse_password
@@ -110,12 +110,8 @@ def outline_addresses(outline: str | Path | Sequence[str], services: Services) -
         if f"{folder}/" in built_in:
             addresses += [f"{each.rstrip('/')}/{name}" for each in services.outlines or []]
         else:
-            addresses.append(_expand_home(address))
+            addresses.append(expand_home(address))
     return list(dict.fromkeys(addresses))
-
-
-def _expand_home(path: str | Path) -> str:
-    return os.path.expanduser(path)  # noqa: PTH111  (unlike the method of Path, it keeps URLs)
 
 
 def middle_of_years(years: Sequence[int]) -> datetime:
@@ -157,7 +153,7 @@ def read_polygons(
 
     # 2. Count their vertices, and simplify traced ones.
     counts = shapes.count_coordinates()
-    _check_vertices(counts.sum(), name)
+    check_limit("vertices", counts.sum(), name)
     pixel = np.sqrt(abs(grid.affine.determinant))
     outlines = shapes.geometry.copy()
     is_dense = counts > DENSE
@@ -171,7 +167,7 @@ def read_inventory(path: Shapes, when: datetime) -> gpd.GeoDataFrame:
     """Read one row per glacier in the CRS of the file, as `read_polygons` reads an outline."""
     shapes = read_shapes(path, "outline")
     name = _name(path, "outline")
-    _check_vertices(max(shapes.count_coordinates(), default=0), name)
+    check_limit("vertices", max(shapes.count_coordinates(), default=0), name)
     return _select(shapes, "outline", when, name)
 
 
@@ -189,13 +185,6 @@ def _valid_polygons(shapes: gpd.GeoDataFrame) -> gpd.GeoDataFrame:
     mixed = valid.geom_type == "GeometryCollection"
     valid[mixed] = valid[mixed].buffer(0)
     return shapes.set_geometry(valid)[valid.geom_type.isin(POLYGONS) & ~valid.is_empty]
-
-
-def _check_vertices(count: int, name: str) -> None:
-    try:
-        check_limit("vertices", count, name)
-    except LimitError as error:
-        raise InputError(str(error)) from None
 
 
 def _name(source: object, kind: str) -> str:
@@ -225,7 +214,7 @@ def read_shapes(
         shapes: gpd.GeoDataFrame = (
             read_vector(source, types=types, **options) if is_file else source
         )
-    except InputError as error:
+    except (InputError, LimitError) as error:
         raise InputError(f"{kind} {error}") from None
     except Exception as error:  # each driver raises its own errors
         if re.search("Must pass either crs|naive geometries", str(error)):
@@ -251,22 +240,22 @@ def read_vector(
 
     Layers, or files of a zip archive, with shapes of `types` are joined and named in `LAYER`.
     """
-    path = _expand_home(path)
-    refuse_password(path)
-    file = Path(path)
+    address: str = expand_home(str(path))
+    refuse_password(address)
+    file = Path(address)
     if file.exists() and not (file.is_file() or file.is_dir()):
-        raise InputError(f"{path} is not a regular file")  # reading a pipe would block forever
+        raise InputError(f"{file} is not a regular file")  # reading a pipe would block forever
     if file.suffix.lower() in (".json", ".geojson") and file.is_file():
         return _read_geojson(file, **options)
     is_zip = file.suffix.lower() == ".zip" and file.is_file()
     layers = [
         (name, gpd.read_file(location, layer=name, **options))
-        for location in (_within_zip(file) if is_zip else [path])
+        for location in (_within_zip(file) if is_zip else [address])
         # Tables, such as the styles of QGIS, have no type.
         for name in gpd.list_layers(location).dropna(subset="geometry_type").name
     ]
     if not layers:
-        raise InputError(f"{redacted(path)} contains no shapes")
+        raise InputError(f"{redacted(address)} contains no shapes")
     chosen = [(name, layer) for name, layer in layers if layer.geom_type.isin(types).any()]
     if len(chosen) < 2:
         return (chosen or layers)[0][1]
@@ -284,22 +273,11 @@ def _read_geojson(file: Path, **options: Any) -> gpd.GeoDataFrame:
     except UnicodeDecodeError:
         text = content.decode("cp1252", errors="replace")
     # GDAL needs a kilobyte for each vertex of a feature, so they are counted first.
-    _check_vertices(text.count("[") // max(text.count('"Feature"'), 1), str(file))
+    check_limit("vertices", text.count("[") // max(text.count('"Feature"'), 1), str(file))
     try:
         return gpd.read_file(io.BytesIO(text.encode()), **options)
-    except Exception:  # its message names a file in memory, and no line
-        raise InputError(
-            f"{file} is not a valid GeoJSON ({_fault_in_json(text)}); export it again"
-        ) from None
-
-
-def _fault_in_json(text: str) -> str:
-    """Reason why a text is not GeoJSON, with the line number if it is not JSON either."""
-    try:
-        json.loads(text)
-    except ValueError as error:
-        return str(error)
-    return "GDAL finds no features in it"
+    except Exception:  # its message names a file in memory
+        raise InputError(f"{file} is not a valid GeoJSON; export it again") from None
 
 
 def _within_zip(path: Path) -> list[str]:

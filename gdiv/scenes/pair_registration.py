@@ -22,11 +22,10 @@ import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 from scipy import ndimage
-from tqdm import tqdm
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import with_scene_ids
-from gdiv.base.parallel import load_in_task, map_tasks
+from gdiv.base.parallel import load_in_task, map_tasks, showing_progress
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.ground_agreement import describe_moving_ground, register_quickly
 from gdiv.scenes.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift as measure_shift
@@ -91,7 +90,7 @@ def register_pairs(
     cube = with_scene_ids(cube)
     register = partial(_register_pair, cube, masks.stable.values, masks.glacier.values)
     scenes = pairs[["reference", "secondary"]].to_numpy().tolist()
-    rows = map_tasks(register, scenes, "register_pair", parallel_pairs(masks.stable.size))
+    rows = map_tasks(register, scenes, "register_pair", _parallel_pairs(masks.stable.size))
     table = _register_by_network(pairs.join(pd.DataFrame(rows, index=pairs.index)), cube, masks)
     moving, is_ambiguous = table.pop("moving_ground"), table.pop("is_ambiguous")
     if moving.any():
@@ -117,7 +116,7 @@ def register_pairs(
     return table
 
 
-def parallel_pairs(pixels: int) -> int:
+def _parallel_pairs(pixels: int) -> int:
     """Count the pairs of scenes of so many pixels that one machine can register at once."""
     return max(1, PARALLEL_PIXELS // pixels)
 
@@ -226,8 +225,8 @@ def _measure_pairs(
         return measure_shift(reference, secondary, ice)
 
     # Most networks take seconds, but their pairs grow with the square of the scenes.
-    with tqdm(desc="registering on ice", total=len(pairs), unit="pair", delay=10) as bar:
-        shifts = map_tasks(measure, pairs, "register_ice", parallel_pairs(ice.size), bar.update)
+    with showing_progress("registering on ice"):
+        shifts = map_tasks(measure, pairs, "register_ice", _parallel_pairs(ice.size))
     measured = zip(pairs, shifts, strict=True)
     return {pair: shift for pair, shift in measured if shift["blocks"] >= MIN_BLOCKS}
 

@@ -1,4 +1,4 @@
-"""Choose pairs of scenes by the glacier's rule, and read their images."""
+"""Choose pairs of scenes by the glacier's rule."""
 
 from typing import Any
 
@@ -138,6 +138,8 @@ def describe_pair(
 ) -> dict[str, Any]:
     """Make the row of a pair from the rows of its scenes."""
     days = _days_between(reference, secondary)
+    baselines = (parse_baseline(scene.get("baseline")) for scene in (reference, secondary))
+    terrains = set(map(terrain_model, baselines)) - {""}
     return {
         "reference": reference["id"],
         "secondary": secondary["id"],
@@ -149,14 +151,8 @@ def describe_pair(
         "season_difference": np.nan if pairing.rule == "interval" else _season_difference(days),
         "sun_difference": _sun_difference(reference, secondary),
         "clear": min(reference["clear"], secondary["clear"]),
-        "mixed_terrain": _mixed_terrain(reference, secondary),
+        "mixed_terrain": len(terrains) > 1,
     }
-
-
-def _mixed_terrain(reference: dict[Any, Any], secondary: dict[Any, Any]) -> bool:
-    """Check whether ESA rectified two scenes of Sentinel-2 with different elevation models."""
-    baselines = (parse_baseline(scene.get("baseline")) for scene in (reference, secondary))
-    return len(set(map(terrain_model, baselines)) - {""}) > 1
 
 
 def _days_between(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
@@ -172,9 +168,3 @@ def _season_difference(days: Any) -> Any:
 def _sun_difference(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
     """Angle between two azimuths of the sun in degrees, at most 180; NaN where one is missing."""
     return abs((reference["sun_azimuth"] - secondary["sun_azimuth"] + 180) % 360 - 180)
-
-
-def label_sets(**tables: pd.DataFrame) -> pd.DataFrame:
-    """Combine pair tables into one, with their names in the column ``set``."""
-    labelled = [table.assign(set=name) for name, table in tables.items()]
-    return pd.concat(labelled, ignore_index=True)

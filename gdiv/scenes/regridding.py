@@ -1,6 +1,5 @@
 """Resample arrays, and read one map, such as a mask or an elevation model, around a grid."""
 
-import os
 import re
 import warnings
 from collections.abc import Iterator, Sequence
@@ -20,6 +19,7 @@ from rasterio.vrt import WarpedVRT
 from rasterio.windows import Window
 
 from gdiv.base.errors import InputError, listed
+from gdiv.base.home import expand_home
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.access import bucket_options, find_bucket
 from gdiv.scenes.downloads import refuse_password
@@ -87,7 +87,7 @@ def read_part(location: str | Path, names: str, grid: GeoBox) -> Map:
 @contextmanager
 def open_map(location: str | Path) -> Iterator[DatasetReader]:
     """Open a file, a URL, or a variable such as ``model.nc/thk``, in a format of `DRIVERS`."""
-    link = os.path.expanduser(location)  # noqa: PTH111  (unlike the method of Path, it keeps URLs)
+    link = expand_home(str(location))
     refuse_password(link)
     drivers = [name for names in DRIVERS.values() for name in names]
     options = gdal_options(link) if is_remote(link) else MAP_OPTIONS

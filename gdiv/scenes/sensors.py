@@ -10,8 +10,6 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from gdiv.scenes.tables import parse_orbit
-
 #: Common names of bands, and other words for them.
 COLOURS = ("blue", "green", "red", "nir", "swir1", "swir2", "pan")
 SYNONYMS = {
@@ -223,6 +221,13 @@ def mask_kind(name: str) -> str:
 def is_mask(name: str) -> bool:
     """Check whether the name of a file or variable is that of any mask."""
     return bool(MASK_NAME.search(CLEANED.sub("", name)))
+
+
+def parse_orbit(value: object) -> int:
+    """Read a relative orbit such as 65, 65.0 or "R065", or raise a ValueError."""
+    if match := re.fullmatch(r"[Rr]?(\d{1,9})([.,]0*)?", str(value).strip()):
+        return int(match[1])
+    raise ValueError("is not an integer")
 
 
 def orbit_in_name(name: str, time: datetime | None = None) -> int:

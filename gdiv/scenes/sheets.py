@@ -33,7 +33,7 @@ UNIT = re.compile(r"[(\[](.*)[)\]]|(?:,|[ _]in)?[ _]([cdkm]?m(?:[ _/].*|a|yr?|d)
 #: the letters and digits of a heading, in lower case. The first column identifies a row.
 Headings = Mapping[str, str]
 #: Number of a row, as in a spreadsheet, and its cells.
-Row = tuple[int, list[Any]]
+NumberedRow = tuple[int, list[Any]]
 
 
 class Sheet(NamedTuple):
@@ -41,7 +41,7 @@ class Sheet(NamedTuple):
 
     name: str
     header: list[str]
-    rows: list[Row]
+    rows: list[NumberedRow]
     separator: str = ""  # only in text
     has_letters: bool = True  # whether a spreadsheet would show the cells
 
@@ -79,7 +79,7 @@ def _frame_rows(frame: pd.DataFrame) -> Iterator[Sequence[Any]]:
     return chain(headings.to_numpy().T, cells.to_numpy())
 
 
-def _split_file(path: Path) -> tuple[dict[str, Iterator[Row]], bool]:
+def _split_file(path: Path) -> tuple[dict[str, Iterator[NumberedRow]], bool]:
     """Rows of each worksheet, or of a text for each separator; and whether the file is text."""
     if path.stat().st_size > MAX_BYTES:
         raise ValueError(f"it is larger than {MAX_BYTES // 10**6} MB")
@@ -109,7 +109,7 @@ def _split_text(text: str, separator: str) -> Iterator[list[str]]:
     return csv.reader(lines, delimiter=separator, skipinitialspace=True)
 
 
-def _with_content(rows: Iterable[Sequence[Any]], start: int = 1) -> Iterator[Row]:
+def _with_content(rows: Iterable[Sequence[Any]], start: int = 1) -> Iterator[NumberedRow]:
     """Number and cells of each row that has more than separators and rules."""
     for number, row in enumerate(rows, start):
         if number > LAST_ROW:
@@ -120,7 +120,7 @@ def _with_content(rows: Iterable[Sequence[Any]], start: int = 1) -> Iterator[Row
 
 
 def _choose_part(
-    parts: dict[str, Iterator[Row]], columns: Headings, name: str, is_text: bool = False
+    parts: dict[str, Iterator[NumberedRow]], columns: Headings, name: str, is_text: bool = False
 ) -> Sheet:
     """Read the worksheet, or the text with the separator, that has the most headings."""
     # 1. Find the best of the first rows of each part.

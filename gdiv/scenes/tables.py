@@ -10,7 +10,6 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
-from pathlib import Path
 from string import ascii_uppercase
 from typing import Any
 
@@ -19,7 +18,7 @@ import shapely
 
 from gdiv.base.errors import InputError, listed
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
-from gdiv.scenes.sheets import Headings, Sheet, find_columns, read_sheet, unit_in
+from gdiv.scenes.sheets import Headings, Sheet, find_columns, unit_in
 
 #: Cell in a row of units below the headings.
 UNIT_CELL = re.compile(r"[(\[].*[)\]]|[cdkm]?m([ /].*)?|°.?|deg\w*|y{4}.*|dd\W.*|units?")
@@ -35,14 +34,6 @@ NUMBER = re.compile(r"([+-]?[.,]?\d(?:[\d.,]|['’ ]\d{3}(?!\d))*(?:e[+-]?\d+)?)
 #: A number with points or commas between thousands; one whose only mark may also be decimal.
 GROUPED = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}(?:\1\d{3})*(?:(?!\1)[.,]\d*)?")
 EITHER_MARK = re.compile(r"[+-]?[1-9]\d{0,2}([.,])\d{3}")
-
-#: Usual headings of ``scenes.csv``.
-SCENE_HEADINGS = {
-    "file": "file file(name|path)?s? (image|scene)(file|name|id)? path datei(name)? fichier name",
-    "date": "date date(time|utc) (acq|acquisition|sensing|image|scene)date(time)? "
-    "date(of)?acqui.* (aufnahme)?datum acquired timestamp (acquisition|sensing)time day time",
-    "orbit": "orbit (rel|relative)orbit(number|no)? orbit(number|no|nr|e) track wrspath",
-}
 
 
 class Table:
@@ -160,42 +151,6 @@ class Table:
             numbers = self.numbers(column)
             return numbers.astype(int) if (numbers % 1 == 0).all() else numbers
         return self.cells[column].where(self.cells[column] != "").infer_objects()
-
-
-def read_scene_list(source: Path | pd.DataFrame) -> pd.DataFrame:
-    """Read a table such as ``scenes.csv``, indexed by the numbers of its rows.
-
-    Each ``file`` has one row, with the ``time`` in UTC and the relative ``orbit``, if known.
-    """
-    table = Table(read_sheet(source, SCENE_HEADINGS), SCENE_HEADINGS, "scene")
-    if "file" not in table.cells:
-        raise InputError(
-            f"{table.name} has no column file; {table.list_headings()}; add one with the scenes' "
-            f"files"
-        )
-    if not {"date", "orbit"} & set(table.cells):
-        message = f"{table.name} has no column date or orbit; {table.list_headings()}"
-        warnings.warn(message, stacklevel=2)
-    files = [as_text(cell).replace("\\", "/").removeprefix("./") for cell in table.column("file")]
-    columns = {
-        "file": files,
-        "time": table.dates("date") if "date" in table.cells else pd.NaT,
-        "orbit": table.parse("orbit", parse_orbit) if "orbit" in table.cells else pd.NA,
-    }
-    types = {"file": object, "time": "datetime64[ns]", "orbit": "Int64"}
-    scenes = pd.DataFrame(columns, table.cells.index).astype(types).drop_duplicates()
-    for row in scenes.index[scenes.file == ""]:
-        raise table.fault(row, "file", "is empty; name the file, or remove the row")
-    for row in scenes.index[scenes.file.duplicated()]:
-        raise table.fault(row, "file", "an earlier row lists with other values; remove one")
-    return scenes
-
-
-def parse_orbit(value: object) -> int:
-    """Read a relative orbit such as 65, 65.0 or "R065", or raise a ValueError."""
-    if match := re.fullmatch(r"[Rr]?(\d{1,9})([.,]0*)?", str(value).strip()):
-        return int(match[1])
-    raise ValueError("is not an integer")
 
 
 def as_text(cell: object) -> str:

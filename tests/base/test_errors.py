@@ -7,12 +7,10 @@ import textwrap
 
 import pytest
 from core_install import BLOCK
-from places import ROOT
 
 import gdiv
-from gdiv.base.errors import LIMITS, LimitError, counted, listed
+from gdiv.base.errors import LIMITS, LimitError, redacted, short_message
 from gdiv.scenes import item_files
-from gdiv.scenes.by_place import grid_of_items
 
 
 def run_core(code):
@@ -58,25 +56,8 @@ def test_a_missing_package_is_named_with_its_extra(code, package, extra):
     assert status == 1 and package in last and f'pip install "gdiv[{extra}]"' in last
 
 
-@pytest.mark.slow
-def test_a_run_without_its_packages_raises_a_one_sentence_error():
-    code, out = run_core("from gdiv.command import main; sys.exit(main(['run', 'mer-de-glace']))")
-    assert (
-        code == 1
-        and out.startswith("gdiv: running notebooks needs papermill")
-        and "gdiv[study]" in out
-    )
-    assert len(out.strip().splitlines()) == 1
-
-
-@pytest.mark.parametrize("kind", LIMITS)
-def test_the_page_states_each_limit(kind):
-    page = (ROOT / "docs" / "inputs.md").read_text(encoding="utf-8")
-    assert f"| {kind} | {LIMITS[kind][0]:,} |" in page
-
-
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
-def test_items_are_counted_before_they_are_parsed(encoding, tmp_path, monkeypatch):
+def test_items_are_counted_before_they_are_parsed(encoding, tmp_path):
     text = json.dumps({"type": "FeatureCollection", "features": [{"type": "Feature"}] * 50_001})
     (tmp_path / "items.json").write_text(text[:-1], encoding=encoding)  # it cannot be parsed
     with pytest.raises(LimitError, match=r"50,001 items.*50,000; keep only"):
@@ -93,12 +74,26 @@ def test_scenes_are_counted_before_they_are_opened(twin, glacier, tmp_path, monk
         gdiv.find_items(twin["source"], glacier, [2020, 2021])
 
 
-def test_the_grid_of_a_study_is_limited(twin, glacier, monkeypatch):
-    monkeypatch.setitem(LIMITS, "pixels", (1000, "use fewer"))
-    with pytest.raises(LimitError, match=r"has .* pixels.*; use fewer"):
-        grid_of_items(twin["items"], "nir", glacier)
+def test_short_messages_are_one_line_without_links():
+    error = OSError("cannot\nread https://host/nir.tif?sig=secret of\n/home/name " + 200 * "x")
+    message = short_message(error)
+    assert message.startswith("OSError: cannot read its file of its file")
+    assert "secret" not in message
+    assert "\n" not in message
+    assert len(message) < 120
 
 
-def test_messages_count_things_and_name_the_first_ten():
-    assert (counted(1, "pair"), counted(12, "pair")) == ("1 pair", "12 pairs")
-    assert listed("abcdefghijkl") == "a, b, c, d, e, f, g, h, i, j and 2 more"
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("http://me:secret@host:80/a.tif", "http://host:80/a.tif"),
+        ("see https://host/a?sig=secret&b=2, then go", "see https://host/a then go"),
+        ("s3://bucket/a.tif", "s3://bucket/a.tif"),
+        ("http://me:p@ss:w@host/a", "http://host/a"),
+        ("[map](https://host/a?key=b) here", "[map](https://host/a) here"),
+        ("what? me@home", "what? me@home"),
+        ("'http://secret@host/x' and \"https://u:p@h\"", "'http://host/x' and \"https://h\""),
+    ],
+)
+def test_secrets_are_removed_from_links(text, expected):
+    assert redacted(text) == expected

@@ -1,25 +1,27 @@
-"""Read and replace files safely."""
+"""Users' files, paths and text: encodings, the tilde, and text that must stay text."""
 
-import json
+import csv
+import io
 import os
+import random
 import re
-import socket
 
+import pandas as pd
 import pytest
-import requests
+import yaml
+from matplotlib.figure import Figure
+from tiny_study import GLACIER
+from two_layers import make_cube
 
-from gdiv.base.errors import redacted, short_message
-from gdiv.base.files import file_sizes, read_text
-from gdiv.base.safe_writing import replacing, write_json
+import gdiv
+from gdiv.base import escaping
+from gdiv.base.files import read_text
+from gdiv.base.hashes import measure
 from gdiv.checks.stake_files import read_stakes
+from gdiv.command import main
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.outlines import read_outline
-
-
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "latin-1"])
-def test_usual_encodings_are_read(encoding, tmp_path):
-    (tmp_path / "NOTE.md").write_bytes("Trélaporte: schön".encode(encoding))
-    assert read_text(tmp_path / "NOTE.md") == "Trélaporte: schön"
+from gdiv.scenes.own_cube import standardise_cube
 
 
 def test_scenes_outline_and_stakes_may_have_another_encoding(twin, glacier, twin_folder, tmp_path):
@@ -34,62 +36,6 @@ def test_scenes_outline_and_stakes_may_have_another_encoding(twin, glacier, twin
     assert ours.geom_equals(theirs).all()
 
 
-def test_replacing_keeps_the_old_file_if_the_block_fails(tmp_path):
-    target = tmp_path / "claims.json"
-    target.write_text("old")
-    with pytest.raises(KeyboardInterrupt), replacing(target) as partial:
-        partial.write_text("half of the new")
-        raise KeyboardInterrupt
-    assert target.read_text() == "old"
-    assert list(tmp_path.iterdir()) == [target]
-
-
-def test_replacing_exchanges_files_and_folders(tmp_path):
-    target = tmp_path / "cube.zarr"
-    for name in ("first", "second"):
-        with replacing(target) as partial:
-            assert partial.suffix == ".zarr"
-            partial.mkdir()
-            (partial / name).touch()
-        assert [path.name for path in target.iterdir()] == [name]
-    with replacing(target) as partial:
-        partial.write_text("a file")
-    assert target.read_text() == "a file"
-    assert list(tmp_path.iterdir()) == [target]
-
-
-def test_json_is_written_as_readable_text(tmp_path):
-    write_json(tmp_path / "a.json", {"name": "Trélaporte"})
-    text = (tmp_path / "a.json").read_text(encoding="utf-8")
-    assert json.loads(text) == {"name": "Trélaporte"}
-    assert "Trélaporte" in text
-
-
-def test_short_messages_are_one_line_without_links():
-    error = OSError("cannot\nread https://host/nir.tif?sig=secret of\n/home/name " + 200 * "x")
-    message = short_message(error)
-    assert message.startswith("OSError: cannot read its file of its file")
-    assert "secret" not in message
-    assert "\n" not in message
-    assert len(message) < 120
-
-
-@pytest.mark.parametrize(
-    ("text", "expected"),
-    [
-        ("http://me:secret@host:80/a.tif", "http://host:80/a.tif"),
-        ("see https://host/a?sig=secret&b=2, then go", "see https://host/a then go"),
-        ("s3://bucket/a.tif", "s3://bucket/a.tif"),
-        ("http://me:p@ss:w@host/a", "http://host/a"),
-        ("[map](https://host/a?key=b) here", "[map](https://host/a) here"),
-        ("what? me@home", "what? me@home"),
-        ("'http://secret@host/x' and \"https://u:p@h\"", "'http://host/x' and \"https://h\""),
-    ],
-)
-def test_secrets_are_removed_from_links(text, expected):
-    assert redacted(text) == expected
-
-
 @pytest.mark.skipif(not hasattr(os, "mkfifo"), reason="Windows has no such pipes")
 def test_a_pipe_is_not_a_file(tmp_path):
     """Reading it would block forever."""
@@ -98,20 +44,84 @@ def test_a_pipe_is_not_a_file(tmp_path):
         read_text(tmp_path / "items.json")
 
 
-def test_sizes_are_summed_over_the_files_of_a_store(tmp_path):
-    (tmp_path / "cube" / "c").mkdir(parents=True)
-    (tmp_path / "cube" / "zarr.json").write_bytes(b"123")
-    (tmp_path / "cube" / "c" / "0").write_bytes(b"4567")
-    assert sum(file_sizes(tmp_path / "cube")) == 7
-    assert sum(file_sizes(tmp_path / "cube" / "zarr.json")) == 3
+def test_files_of_the_system_do_not_damage_a_store(tmp_path):
+    (tmp_path / ".zattrs").write_text("{}")
+    before = measure(tmp_path)
+    for name in ("._.zattrs", "desktop.ini"):
+        (tmp_path / name).write_text("x")
+    assert measure(tmp_path) == before
 
 
-def test_a_failed_connection_is_stated_in_whole_words():
-    with socket.socket() as closed:
-        closed.bind(("127.0.0.1", 0))
-        with pytest.raises(requests.ConnectionError) as caught:
-            requests.get(f"http://127.0.0.1:{closed.getsockname()[1]}/glaciers.parquet", timeout=5)
-    assert re.fullmatch(
-        r"ConnectionError: no connection \(.*refused.*\)", short_message(caught.value)
+@pytest.fixture
+def home(tmp_path, monkeypatch):
+    for folder in ("home", "here"):
+        (tmp_path / folder).mkdir()
+    for name in ("HOME", "USERPROFILE"):
+        monkeypatch.setenv(name, str(tmp_path / "home"))
+    monkeypatch.chdir(tmp_path / "here")
+    yield tmp_path / "home"
+    assert not list((tmp_path / "here").iterdir())
+
+
+def test_a_workspace_may_begin_with_a_tilde(home):
+    assert gdiv.begin_study("argentiere", workspace="~/first").folder == home / "first"
+    assert gdiv.open_study("argentiere", workspace="~/second").folder == home / "second"
+
+
+def test_options_and_paths_of_a_catalog_may_begin_with_a_tilde(home, use_catalog):
+    assert main(["notebooks", "~/copies"]) == 0
+    assert list(home.glob("copies/**/00_*.ipynb"))
+    use_catalog(yaml.safe_dump({"glaciers": {"mine": GLACIER | {"outline": "~/ice.gpkg"}}}))
+    assert gdiv.load_catalog().glaciers["mine"].outline == str(home / "ice.gpkg")
+
+
+def test_products_and_masks_may_begin_with_a_tilde(home):
+    cube = make_cube()
+    speed = cube.glacier.astype("f4").rio.write_crs(cube.crs)
+    speed.to_dataset(name="v").assign(vx=speed, vy=0 * speed).gdiv.to_geotiff("~/out")
+    assert (home / "out" / "v.tif").exists()
+    found = standardise_cube(cube.reflectance.assign_attrs(cube.attrs), {"glacier": "~/out/v.tif"})
+    assert (found.glacier.values == cube.glacier.values).all()
+
+
+TEXTS = [
+    "=1+1", "+x", "-", "@a", " =1", "\t=1", "'=1", "''-", "'t Zand", "a;=1", "a;'=1", "NA", "null",
+    "007", "<b>x</b>", "[a](b)", "![a](b)", "**a** _b_ `c`", r"$\frac$", r"\$5 or $6", "a|b &amp;",
+]  # fmt: skip
+
+
+def random_texts(count):
+    rng = random.Random(0)
+    alphabet = "=+-@';,\" \t\n\\$*_`<>&[]()#aé1"
+    return ["".join(rng.choices(alphabet, k=rng.randint(1, 8))) for _ in range(count)]
+
+
+def test_no_cell_is_a_formula_and_all_read_back_equal(tmp_path):
+    table = pd.DataFrame({"name": TEXTS + random_texts(500), "=speed": -1.5})
+    path = tmp_path / "table.csv"
+    escaping.write_csv(table, path)
+    for separator in ",;":
+        rows = csv.reader(io.StringIO(path.read_text(encoding="utf-8")), delimiter=separator)
+        cells = [cell for row in list(rows)[: len(TEXTS)] for cell in row]
+        assert {cell for cell in cells if cell.startswith(tuple("=+-@\t"))} <= {"-1.5"}
+    pd.testing.assert_frame_equal(escaping.read_csv(path, ["name"]), table)
+
+
+def test_figures_show_dollar_signs():
+    figure = Figure()
+    texts = [r"$\frac$", "$5 or $6", r"\$5 $"]
+    for text in texts:
+        figure.text(0, 0, escaping.escape_figure(text))
+    picture = io.StringIO()
+    figure.savefig(picture, format="svg")
+    assert all(f"<!-- {text} -->" in picture.getvalue() for text in texts)
+
+
+@pytest.mark.parametrize("text", ["../a", "a\\b:c", "NUL", "é" * 300, "a\0b"])
+def test_a_file_name_stays_in_its_folder(text, tmp_path):
+    name = escaping.escape_file_name(text)
+    (tmp_path / f"{name}.gpkg").touch()
+    assert re.fullmatch(r"[\w-]+", name) and name not in (
+        "nul",
+        escaping.escape_file_name("é" * 299),
     )
-    assert short_message(ValueError(30 * "glacier ")).endswith(" glacier ...")

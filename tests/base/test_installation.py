@@ -1,33 +1,81 @@
-"""Locations of files in a checkout and in an installed wheel."""
+"""Importing gdiv changes the process only where a library would fail."""
 
+import os
 import re
+import subprocess
+import sys
 
 import pytest
-from places import ROOT
 
 from gdiv.base import installation
 
-NAMES = {
-    "data_catalog.yaml": "data_catalog.yaml",
-    "notebooks": "notebooks",
-    "published": "results/published",
-}
+PROJECTIONS = """
+import subprocess, sys
+{first}
+import gdiv
+
+from concurrent.futures import ThreadPoolExecutor
+import rasterio
+
+def read_projection():
+    with rasterio.Env():  # which sets the path of the database again
+        return rasterio.crs.CRS.from_epsg(32632).to_epsg()
+
+assert rasterio.crs.CRS.from_epsg(32633)
+assert read_projection() == ThreadPoolExecutor(1).submit(read_projection).result() == 32632
+subprocess.run([sys.executable, "-c", "import os; print(os.environ['{name}'])"], check=True)
+"""
+
+UNTOUCHED = """
+import gc, os, sys
+before, touched = dict(os.environ), []
+sys.addaudithook(lambda event, of: event == "ctypes.dlsym" and touched.append(of[1]))
+gc.freeze = gc.set_threshold = None
+import gdiv
+assert dict(os.environ) == before
+import cv2, rasterio, threadpoolctl  # these libraries set variables of their own
+before = dict(os.environ)
+import gdiv.command
+assert gc.isenabled() and dict(os.environ) == before
+assert not {"mallopt", "omp_get_max_threads"} & set(touched)
+"""
+
+CAPPED = """
+import resource
+resource.setrlimit(resource.RLIMIT_AS, (8 << 30, 8 << 30))
+import gdiv, psutil, pyarrow
+before = psutil.Process().memory_info().vms
+pyarrow.array(range(1000))
+assert psutil.Process().memory_info().vms - before < 200e6
+"""
 
 
-@pytest.mark.parametrize("name", NAMES)
-def test_a_checkout_contains_its_files(name):
-    assert installation.checkout() == ROOT
-    path = installation.shipped_path(name)
-    assert path == ROOT / NAMES[name]
-    assert path.exists()
+def run(code, **variables):
+    inherited = {name: value for name, value in os.environ.items() if "PROJ_" not in name}
+    command = [sys.executable, "-c", code]
+    return subprocess.run(command, env=inherited | variables, capture_output=True, text=True)
 
 
-@pytest.mark.parametrize("name", NAMES)
-def test_a_wheel_contains_its_files_in_the_package(name, tmp_path, monkeypatch):
-    package = tmp_path / "site-packages" / "gdiv"
-    monkeypatch.setattr(installation, "PACKAGE", package)
-    assert installation.checkout() is None
-    assert installation.shipped_path(name) == package / name
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "first"), [("PROJ_DATA", ""), ("PROJ_LIB", "import rasterio")])
+def test_projections_are_found_whatever_another_program_has_set(name, first, tmp_path):
+    (tmp_path / "proj.db").touch()
+    done = run(PROJECTIONS.format(name=name, first=first), **{name: str(tmp_path)})
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.strip() == str(tmp_path), "other programs keep their setting"
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform != "linux", reason="other systems do not cap addresses")
+def test_arrow_does_not_use_up_the_addresses_of_a_batch_job():
+    done = run(CAPPED)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.slow
+def test_the_import_touches_neither_the_allocator_nor_threads_nor_the_environment():
+    done = run(UNTOUCHED)
+    assert done.returncode == 0, done.stderr
 
 
 def test_the_code_hash_depends_only_on_modules(tmp_path, monkeypatch):

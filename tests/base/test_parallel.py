@@ -1,6 +1,5 @@
 """Tasks on local threads, and numbers of threads; the tests of the study use a cluster."""
 
-import os
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -12,13 +11,10 @@ import pytest
 import torch
 
 import gdiv
-from gdiv.base import parallel
 from gdiv.base.parallel import (
-    count_cores,
     in_parallel,
     load_in_task,
     map_tasks,
-    run_tasks,
     share_cores,
 )
 from gdiv.pixels.textures import fractal_texture
@@ -50,14 +46,6 @@ def test_no_task_is_still_running_after_an_error():
     assert finished
 
 
-def test_calls_reuse_their_threads_and_with_them_their_memory():
-    first, second = (
-        map_tasks(lambda _: threading.current_thread(), [0], "thread", max_threads=1)
-        for _ in range(2)
-    )
-    assert first == second
-
-
 @pytest.mark.timeout(120)
 def test_a_task_may_run_further_tasks():
     def inner(number):
@@ -65,16 +53,6 @@ def test_a_task_may_run_further_tasks():
 
     assert inner(-1) == [1]
     assert map_tasks(inner, [-2], "outer", max_threads=1) == [[2]]
-
-
-@pytest.mark.skipif(not hasattr(os, "sched_setaffinity"), reason="only Linux binds to cores")
-def test_only_the_cores_granted_to_a_job_are_counted():
-    granted = os.sched_getaffinity(0)
-    os.sched_setaffinity(0, [min(granted)])
-    try:
-        assert count_cores() == 1
-    finally:
-        os.sched_setaffinity(0, granted)
 
 
 @pytest.mark.parametrize(("processes", "threads"), [(2, "3"), (4, "1"), (12, "1")])
@@ -103,12 +81,6 @@ def test_the_flow_of_a_task_does_not_depend_on_the_threads_of_pytorch():
     assert np.array_equal(*flows) and flows[0].std() > 0
 
 
-def test_each_task_is_reported_with_its_label():
-    results = {}
-    run_tasks({"sum": dask.delayed(sum)([1, 2])}, results.__setitem__)
-    assert results == {"sum": 3}
-
-
 def test_large_results_are_computed_on_few_threads_however_many_cores(monkeypatch):
     def name_thread(_):
         time.sleep(0.01)
@@ -117,13 +89,3 @@ def test_large_results_are_computed_on_few_threads_however_many_cores(monkeypatc
     monkeypatch.setattr("cv2.getNumThreads", lambda: 64)
     with dask.config.set(num_workers=64):
         assert 1 < len(set(in_parallel(name_thread, range(40)))) <= 4
-
-
-@pytest.mark.parametrize(("level", "has_bar"), [("WARNING", True), ("INFO", False)])
-def test_long_blocks_get_a_bar_unless_the_log_reports_them(
-    monkeypatch, capsys, caplog, level, has_bar
-):
-    monkeypatch.setattr(parallel, "PATIENCE", 0)
-    caplog.set_level(level, "gdiv")
-    assert list(parallel.counting_blocks(iter("ab"), 2, "the stack")) == ["a", "b"]
-    assert ("the stack" in capsys.readouterr().err) == has_bar

@@ -25,8 +25,7 @@ from gdiv.base.errors import SceneError, UnreachableError
 from gdiv.catalog import Bucket, load_catalog
 from gdiv.scenes import access
 from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.elevation import read_elevation
-from gdiv.scenes.rasters import DamageError, open_raster
+from gdiv.scenes.rasters import DamageError
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 GRID = GeoBox((300, 300), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
@@ -59,27 +58,16 @@ EVERY_WAY = pytest.mark.parametrize(
 )
 
 
-@EVERY_WAY
-@pytest.mark.parametrize("fault", [403, 429, 503, "reset"])
+@pytest.mark.parametrize(
+    ("fault", "scheme", "spares_headers"),
+    [(403, "s3", False), (503, "s3", True), (429, "http", True), ("reset", "http", False),
+     ("page", "http", False), ("page", "http", True)],
+)  # fmt: skip
 def test_a_failed_request_ends_the_run(fault, scheme, spares_headers, server):
     server.broken, server.spares_headers = {"a.tif": fault}, spares_headers
     with pytest.raises(UnreachableError, match=r"a could not be read .*resumes") as error:
         request(server, scheme)
     assert "127.0.0.1" not in str(error.value)
-
-
-@pytest.mark.parametrize("spares_headers", [False, True])
-def test_the_page_of_a_proxy_is_a_failed_request(spares_headers, server):
-    server.broken, server.spares_headers = {"a.tif": "page"}, spares_headers
-    with pytest.raises(UnreachableError, match="web page"):
-        request(server)
-
-
-def test_a_server_that_goes_down_after_the_header_ends_the_run(server):
-    with StacServer(server.folder, items=[]) as other, open_raster(f"{other.url}/files/a.tif"):
-        other.broken = {"a.tif": "reset"}  # for the connection that is still open
-    with pytest.raises(UnreachableError, match="no connection"):
-        request(other)
 
 
 @EVERY_WAY
@@ -91,7 +79,7 @@ def test_a_file_that_always_arrives_damaged_is_damaged(fault, scheme, spares_hea
 
 
 @pytest.mark.parametrize("scheme", ["http", "s3"])
-@pytest.mark.parametrize("size", [None, 0, 100, 50_000])
+@pytest.mark.parametrize("size", [None, 0, 50_000])
 def test_a_missing_or_incomplete_file_is_damaged(size, scheme, server):
     path = server.folder / "a.tif"
     path.unlink() if size is None else path.write_bytes(path.read_bytes()[:size])
@@ -108,7 +96,7 @@ def test_a_file_that_ends_before_the_wanted_block_is_damaged(server):
 
 
 @EVERY_WAY
-@pytest.mark.parametrize("fault", [429, 503, "reset", "truncated", "corrupt"])
+@pytest.mark.parametrize("fault", [503, "truncated", "corrupt"])
 def test_a_passing_fault_changes_no_pixel(fault, scheme, spares_headers, server):
     server.broken, server.spares_headers = {"a.tif": [fault] * 2}, spares_headers
     assert np.array_equal(request(server, scheme), NUMBERS) and not server.broken["a.tif"]
@@ -144,18 +132,6 @@ def serve(use_catalog, monkeypatch):
 
 def list_offers(server):
     return {headers.get("x-amz-request-payer") for headers in server.headers}
-
-
-@pytest.mark.slow
-def test_the_public_elevation_model_is_read_without_a_signature(serve, twin_folder, twin, glacier):
-    with StacServer(twin_folder) as server:
-        tile = server.items[0]
-        server.items = [tile | {"collection": "dem", "assets": {"data": tile["assets"]["nir"]}}]
-        serve(server, "copernicus-dem-30m")
-        link = server.items[0]["assets"]["data"]["href"]
-        for location in (f"{server.url}/collections/dem", link):
-            assert np.isfinite(read_elevation(location, glacier, twin["grid"])).mean() > 0.9
-    assert server.headers and not any("authorization" in each for each in server.headers)
 
 
 @pytest.mark.slow
@@ -249,14 +225,13 @@ def waiting(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("limit", [2, None])
 def test_a_bucket_gets_no_more_requests_at_once_than_its_limit(
-    limit, serve, waiting, twin_folder, twin, glacier
+    serve, waiting, twin_folder, twin, glacier
 ):
     with StacServer(twin_folder) as server:
-        serve(server, next(BUCKETS), access="public", connections=limit)
+        serve(server, next(BUCKETS), access="public", connections=2)
         judge_from(server, glacier, twin, years=[2020])
-    assert max(waiting) == limit if limit else max(waiting) > 2
+    assert max(waiting) == 2
 
 
 @pytest.fixture

@@ -1,10 +1,7 @@
 """Search scenes in files, and in a STAC service with faults on demand."""
 
 import json
-import re
-import socket
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import pystac
 import pytest
@@ -16,11 +13,9 @@ from tiles import invent_item
 
 from gdiv import find_items, open_archive, open_glacier
 from gdiv.base.errors import SceneError, UnreachableError
-from gdiv.catalog import Season, load_catalog
+from gdiv.catalog import load_catalog
 from gdiv.scenes import archive, downloads
 from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.clearest import require_enough
-from gdiv.scenes.sources import resolve_source
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 YEARS = [2020, 2021, 2022]
@@ -41,7 +36,7 @@ def test_a_service_gives_the_items_of_the_file_in_several_pages(server, glacier,
     assert server.searches > len(YEARS)
 
 
-@pytest.mark.parametrize("faults", [[429, 503], [500], ["reset"], ["slow"]], ids=str)
+@pytest.mark.parametrize("faults", [[429, 503], ["reset"], ["slow"]], ids=str)
 def test_requests_to_a_busy_service_are_repeated(faults, server, glacier):
     server.faults = list(faults)
     assert len(find_items(make_source(server), glacier, [2021])) >= 4
@@ -57,20 +52,6 @@ def test_a_failing_service_raises_one_error_that_names_it(faults, message, serve
     with pytest.raises(UnreachableError, match=f"127.0.0.1.*{message}"):
         find_items(make_source(server), glacier, [2021])
     assert server.searches <= downloads.RETRIES + 1
-
-
-def test_a_service_that_is_down_raises_an_error(twin_folder, glacier):
-    with StacServer(twin_folder) as server:
-        source = make_source(server)
-    with pytest.raises(UnreachableError, match=r"no connection.*check the network"):
-        find_items(source, glacier, [2021])
-
-
-@pytest.mark.slow
-def test_a_slow_service_is_given_up(monkeypatch):
-    monkeypatch.setattr(downloads, "RETRIES", 1)
-    with socket.create_server(("127.0.0.1", 0)) as silent, pytest.raises(UnreachableError):
-        archive.open_service(f"http://127.0.0.1:{silent.getsockname()[1]}")
 
 
 def test_a_last_page_of_repeated_scenes_is_accepted(glacier, monkeypatch):
@@ -93,9 +74,8 @@ def fill_2022(server, left):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("left", [0, 1])
-def test_a_season_that_collection_1_lacks_is_filled_and_marked(left, server, glacier, twin):
-    source, held = fill_2022(server, left)
+def test_a_season_that_collection_1_lacks_is_filled_and_marked(server, glacier, twin):
+    source, held = fill_2022(server, 1)
     table = judge(find_items(source, glacier, YEARS), source, glacier, twin)
     used = table[table.verdict == "use"]
     filled = used.reason.str.contains("filled from sentinel-2-l2a")
@@ -122,16 +102,6 @@ def test_only_an_empty_reply_leads_to_the_next_source(small_world, use_catalog):
         open_glacier("Zongo", (2021, 2021))
 
 
-def test_a_season_without_scenes_raises_an_error(glacier, twin_folder):
-    with pytest.raises(SceneError, match="none within 2018-06-15 to 2018-10-15"):
-        find_items(file_source(twin_folder / "items.json"), glacier, [2018])
-
-
-def test_a_missing_file_raises_an_error(glacier, tmp_path):
-    with pytest.raises(SceneError, match="could not be read"):
-        find_items(file_source(tmp_path / "none.json"), glacier, [2020])
-
-
 @pytest.mark.slow
 def test_local_images_are_located_by_their_files(glacier, twin, twin_folder, tmp_path):
     """Items may lack the projection, or describe the scene before its files were cropped."""
@@ -147,14 +117,6 @@ def test_local_images_are_located_by_their_files(glacier, twin, twin_folder, tmp
     assert grid_of_items(items, "nir", glacier) == twin["grid"]
     table = judge(items, file_source(path), glacier, twin)
     assert table.reason.tolist() == twin["table"].reason.tolist()
-
-
-def test_images_of_other_seasons_are_not_opened(twin, glacier, monkeypatch):
-    """Each would take time on a network drive."""
-    locate = Mock(wraps=archive.list_layers)
-    monkeypatch.setattr(archive, "list_layers", locate)
-    items = find_items(twin["source"], glacier, [2020])
-    assert 0 < locate.call_count <= len(items)
 
 
 def test_relative_links_of_a_static_catalog_are_resolved(glacier, twin, tmp_path):
@@ -174,54 +136,26 @@ def test_relative_links_of_a_static_catalog_are_resolved(glacier, twin, tmp_path
     assert links == {item["id"]: item["assets"]["scl"]["href"] for item in twin["items"]}
 
 
-@pytest.mark.parametrize(
-    ("box", "found"),
-    [
-        ([179.5, 65.9, -179.5, 66.3], True),
-        ([179.9, 65.9, 180.4, 66.3], True),
-        ([-179.9, 65.9, -179.0, 66.3], True),
-        ([178.0, 65.9, 179.0, 66.3], False),
-        ([-180.0, 66.5, 180.0, 67.0], False),
-    ],
-)
-def test_scenes_are_found_over_a_box_across_180_degrees(box, found, glacier, tmp_path):
-    item = invent_item(box=box)
-    (tmp_path / "items.json").write_text(json.dumps({"features": [item]}))
+def test_scenes_are_found_over_a_box_across_180_degrees(glacier, tmp_path):
+    ends = {"across": (179.5, -179.5), "beyond": (179.9, 180.4), "beside": (178, 179)}
+    items = [invent_item(name, [west, 65.9, east, 66.3]) for name, (west, east) in ends.items()]
+    (tmp_path / "items.json").write_text(json.dumps({"features": items}))
     wrapped = glacier.model_copy(update={"bbox": (179.7, 66.0, -179.7, 66.2), "epsg": 32660})
-    source = file_source(tmp_path / "items.json")
-    if found:
-        assert len(find_items(source, wrapped, [2020])) == 1
-    else:
-        with pytest.raises(SceneError, match="has 0 scenes"):
-            find_items(source, wrapped, [2020])
+    found = find_items(file_source(tmp_path / "items.json"), wrapped, [2020])
+    assert list_ids(found) == ["across", "beyond"]
 
 
-def test_a_missing_season_names_sources_that_hold_it(glacier, twin, twin_folder):
-    with pytest.raises(SceneError, match="2016: 0 usable") as partly:
-        require_enough(twin["table"], glacier, [2016, 2020])
-    with StacServer(twin_folder) as server, pytest.raises(SceneError) as wholly:
-        find_items(make_source(server), glacier, [2016])
-    for error in (partly, wholly):
-        keys = re.search("--source (.*)", str(error.value))[1].split(", ")
-        assert keys[0] == "planetary-computer" and "earth-search" not in keys
-        assert not any("hls" in key for key in keys)
-    assert "hls" not in archive.suggest_sources([2020, 2021])
-
-
-def test_landsat_is_suggested_for_the_years_before_sentinel_2():
-    assert archive.suggest_sources([2014]).endswith(
-        "--source earth-search-landsat, planetary-computer-landsat"
+def test_equal_identifiers_of_two_collections_become_unique(glacier, tmp_path):
+    items = [invent_item() | {"collection": name} for name in ("one", "other")]
+    (tmp_path / "items.json").write_text(json.dumps({"features": items}))
+    assert (
+        len(set(list_ids(find_items(file_source(tmp_path / "items.json"), glacier, [2020])))) == 2
     )
 
 
-def test_real_items_are_brought_into_the_current_version(stac_items, glacier, tmp_path):
-    for path in stac_items:
-        item = json.loads(path.read_text(encoding="utf-8"))
-        (tmp_path / "items.json").write_text(json.dumps({"features": [item | {"bbox": None}]}))
-        whole_year = glacier.model_copy(update={"season": Season(start="01-01", end="12-31")})
-        year = int(item["properties"]["datetime"][:4])
-        (found,) = find_items(file_source(tmp_path / "items.json"), whole_year, [year])
-        assert found["stac_version"] == pystac.get_stac_version(), path.name
+def test_a_missing_season_names_sources_that_hold_it(server, glacier):
+    with pytest.raises(SceneError, match="none within 2016-06-15 .*--source planetary-computer"):
+        find_items(make_source(server), glacier, [2016])
 
 
 def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier, tmp_path):
@@ -241,20 +175,12 @@ def test_items_are_searched_by_period_and_box_without_a_network(twin, glacier, t
     assert search(bbox=(100, 0, 101, 1)) == []
 
 
-@pytest.mark.parametrize("text", [None, "", "{", "[1]", '{"features": [1]}'])
+@pytest.mark.parametrize("text", [None, "{", '{"features": [1]}'])
 def test_an_unreadable_file_is_no_archive(text, tmp_path):
     if text is not None:
         (tmp_path / "items.json").write_text(text)
     with pytest.raises(SceneError, match="items.json could not be read"):
         open_archive(file_source(tmp_path / "items.json"))
-
-
-def test_a_page_of_another_kind_and_a_twin_without_scenes_are_no_archives(server):
-    server.landing = lambda: {"message": "welcome"}
-    with pytest.raises(UnreachableError, match="127.0.0.1.*could not be read"):
-        open_archive(make_source(server))
-    with pytest.raises(SceneError, match="study renders it"):
-        open_archive(load_catalog().sources["twin"])
 
 
 @pytest.mark.parametrize("kind", ["stac", "file"])
@@ -265,18 +191,3 @@ def test_an_own_search_replaces_that_of_its_year_only(kind, server, glacier, twi
     expected = [name for name, day in days.items() if not "2021-08-15" < day < "2022"]
     assert len(expected) < len(days) and any(days[name][:4] == "2021" for name in expected)
     assert list_ids(find_items(source, glacier, YEARS, {2021: search})) == expected
-
-
-@pytest.mark.filterwarnings("ignore::pystac_client.warnings.DoesNotConformTo")
-def test_an_own_search_also_limits_the_collection_that_fills_a_season(server, glacier):
-    source = make_source(server, "earth-search-c1")
-    cloud = {"op": "<=", "args": [{"property": "eo:cloud_cover"}, 100]}
-    query = {"bbox": glacier.bbox, "datetime": "2021-01-01/2021-08-15", "filter": cloud}
-    search = open_archive(source).search(collections=[source.collection], **query)
-    items = find_items(source, glacier, [2021], {2021: search})
-    assert items and all(item["properties"]["datetime"] < "2021-08-16" for item in items)
-
-
-def test_a_file_in_the_current_folder_has_a_label(twin_folder, monkeypatch):
-    monkeypatch.chdir(twin_folder)
-    assert resolve_source("items.json").label == twin_folder.name

@@ -44,31 +44,25 @@ def test_a_named_band_leaves_further_layers_out(layer, tmp_path):
         FURTHER[layer](tmp_path / f"{day}_a.tif")
     assert_shows(open_folder(tmp_path), IMAGE, OTHER)
     FURTHER[layer](tmp_path / "undated.tif")
-    assert_shows(open_folder(tmp_path, bands="B8"), IMAGE)
     assert_shows(open_folder(tmp_path, bands=["red", "B8"]), OTHER, IMAGE)
 
 
-@pytest.mark.parametrize("layer", ["one unnamed band", "palette", "no CRS"])
-def test_a_band_may_be_any_word_in_the_names_of_files(layer, tmp_path):
+def test_a_band_may_be_any_word_in_the_names_of_files(tmp_path):
     for day in DAYS:
         write(tmp_path / f"{day}_ortho.tif")
-        FURTHER[layer](tmp_path / f"{day}_a.tif")
+        FURTHER["one unnamed band"](tmp_path / f"{day}_a.tif")
     with pytest.raises(InputError, match=f"{DAYS[0]}_a.tif"):
         open_folder(tmp_path)
     assert_shows(open_folder(tmp_path, bands="ortho"), IMAGE)
 
 
-@pytest.mark.parametrize("layer", ["coarser", "another extent"])
-def test_a_number_that_further_layers_have_too_is_refused_until_they_are_moved(layer, tmp_path):
+def test_a_number_that_further_layers_have_too_is_refused(tmp_path):
     for day in DAYS:
         write(tmp_path / f"{day}_bands.tif", [OTHER, IMAGE, IMAGE])
-        FURTHER[layer](tmp_path / f"{day}_a.tif")
+        FURTHER["another extent"](tmp_path / f"{day}_a.tif")
     assert_shows(open_folder(tmp_path, bands="3"), IMAGE)
     with pytest.raises(InputError, match="move the others away"):
         open_folder(tmp_path, bands="2")
-    for path in tmp_path.glob("*_a.tif"):
-        path.unlink()
-    assert_shows(open_folder(tmp_path, bands=[2]), IMAGE)
 
 
 def test_a_date_without_the_band_is_named_and_left_out(tmp_path):

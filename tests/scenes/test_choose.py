@@ -1,11 +1,17 @@
-"""The rule that chooses scenes: tiles, versions, and the best of a season."""
+"""Choose the season, the grid and the scenes of an archive: tiles, versions, and the best."""
+
+from datetime import date
 
 import pandas as pd
 import pytest
 import shapely
+from small_world import write_scenes
 from tiles import invent_item
 
-from gdiv.catalog import load_catalog
+from gdiv.base.errors import SceneError
+from gdiv.catalog import Season, load_catalog
+from gdiv.jobs.glacier_plan import plan_glacier
+from gdiv.scenes.by_place import grid_of_items, recent_years
 from gdiv.scenes.choose import find_cloudiest, find_useless, list_scenes
 from gdiv.scenes.grid import study_grid
 
@@ -108,3 +114,62 @@ def test_scenes_days_apart_are_kept_for_the_fastest_ice():
 
 def test_the_cloudiest_scenes_of_a_full_season_are_not_read():
     assert list(find_cloudiest(make_table(cloud_cover=[9, 1, 2, 3, 4, 5, 8]), 1)) == [0, 6]
+
+
+@pytest.mark.slow
+def test_the_place_chooses_season_and_grid(small_world):
+    dates = ["2019-12-20", "2020-02-20", "2020-05-20", "2020-08-01", "2020-10-20", "2020-11-20"]
+    places = {
+        "Nirre": ("17-00001", 32718, [12, 2]),
+        "Zongo": ("16-00001", 32719, [5, 8]),
+        "Khumbu": ("15-00001", 32645, [10, 11]),
+        "Hintereisferner": ("11-00897", 32632, [8, 10]),
+    }
+    for name, (key, epsg, months) in places.items():
+        small_world.items += write_scenes(small_world.folder, key, dates)
+        scenes = plan_glacier(name, (2020, 2020)).scenes
+        assert scenes.grid.crs.epsg == epsg and scenes.used.date.dt.month.tolist() == months
+        assert (scenes.used.resampled == "").all()
+
+
+def test_default_years_have_ended():
+    assert recent_years(Season(start="06-15", end="10-31"), date(2025, 7, 1)) == (2020, 2024)
+    assert recent_years(Season(start="12-15", end="04-15"), date(2025, 7, 1)) == (2021, 2025)
+
+
+def make_item(name, transform, epsg=32718):
+    """Make an item of Landsat, which uses northern zones in both hemispheres."""
+    assets = {"nir": {"href": "a.tif", "proj:transform": transform}}
+    return {"id": name, "properties": {"proj:epsg": epsg}, "assets": assets}
+
+
+def test_an_unusual_pixel_size_is_kept(glacier):
+    item = make_item("a", [6.08, 0, 330001, 0, -6.08, 5090003], 32632)
+    grid = grid_of_items([item], "nir", glacier)
+    offset = (grid.affine.c - 330001) / 6.08
+    assert abs(grid.resolution.x) == 6.08 and offset == pytest.approx(round(offset), abs=1e-6)
+
+
+def test_an_asset_that_no_scene_has_is_named_with_those_that_exist(glacier):
+    item = {"id": "a", "properties": {}, "assets": {"analytic": {"href": "a.tif"}}}
+    with pytest.raises(SceneError, match="no scene has an asset 'nir', only analytic"):
+        grid_of_items([item], "nir", glacier)
+
+
+def test_the_most_common_pixels_define_the_grid():
+    glacier = load_catalog().glaciers["perito-moreno"]
+    items = [
+        make_item("coarse", [20, 0, 600000, 0, -20, 4500000]),
+        make_item("turned", [10, 1, 600000, 1, -10, 4500000]),
+        make_item("text", ["10", 0, 600000, 0, "-10", 4500000]),
+        make_item("fine", [10, 0, 600000, 0, -10, 4500000]),
+    ]
+    assert grid_of_items(items, "nir", glacier).resolution.x == 10
+
+
+def test_a_scene_across_180_degrees_does_not_cut_the_grid(glacier):
+    """The other scene covers half of the glacier's box."""
+    beside = glacier.model_copy(update={"bbox": (179.1, 65.0, 179.9, 65.4), "epsg": 32660})
+    item = make_item("a", [10, 0, 600000, 0, -10, 7300000], 32660)
+    items = [item | {"bbox": [178, 64, 179.5, 66]}, item | {"bbox": [-180.9, 64, -178.5, 66]}]
+    assert grid_of_items(items, "nir", beside).shape == study_grid(beside.bbox, 32660).shape

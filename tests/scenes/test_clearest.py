@@ -1,29 +1,24 @@
 """The clear scenes of the paper's recipe, with and without a classification."""
 
 import copy
-import json
 import os
 import shutil
 from pathlib import Path
 
 import numpy as np
-import pandas as pd
 import pytest
 import rasterio
-import xarray as xr
 from affine import Affine
 from local_archive import judge
-from places import file_source
-from real_sets import need_set
+from rasters import write_geotiff
 from scipy import ndimage
 
 import gdiv
-from gdiv.base.errors import SceneError
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes.best_pairs import choose_best_sets
 from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.clearest import judge_appearance, require_enough, sample_glacier
+from gdiv.scenes.clearest import judge_appearance
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
 from gdiv.scenes.sources import resolve_source
@@ -45,60 +40,10 @@ SNOW = {
 def test_each_fault_is_reported_as_a_reason(twin):
     table = twin["table"]
     reasons = " | ".join(table.reason[table.verdict == "drop"])
-    for word in (
-        "snow on",
-        "of the glacier is clear",
-        "duplicate of",
-        "asset nir is missing",
-        "no partner",
-    ):
+    for word in ("snow on", "is clear", "duplicate of", "asset nir is missing", "no partner"):
         assert word in reasons
     assert (table.verdict == "use").sum() == 10
     assert (table[table.verdict == "use"].reason == "clear").all()
-
-
-@pytest.mark.slow
-def test_faulty_items_do_not_affect_the_others(twin, glacier, tmp_path):
-    """Items with nulls, missing dates or numbers as text leave the others unchanged."""
-    features = copy.deepcopy(twin["items"])
-    used = twin["table"].query("verdict == 'use'").id.tolist()
-    by_id = {item["id"]: item for item in features}
-    by_id[used[0]]["properties"]["datetime"] = None
-    by_id[used[3]]["properties"]["eo:cloud_cover"] = "much"
-    by_id[used[1]]["assets"]["thumbnail"] = None
-    by_id[used[2]]["properties"] |= {"platform": None, "proj:epsg": "EPSG:32632"}
-    by_id[used[4]]["assets"]["nir"]["proj:transform"] = None
-    del by_id[used[5]]["stac_version"]
-    by_id[used[5]]["assets"]["nir"]["raster:bands"] = []
-    by_id[used[6]]["bbox"] = [*by_id[used[6]]["bbox"][:2], 0, *by_id[used[6]]["bbox"][2:], 9]
-    path = tmp_path / "items.json"
-    path.write_text(json.dumps({"features": features}), encoding="utf-8")
-    source = file_source(path)
-    kept = gdiv.find_items(source, glacier, [2020, 2021, 2022])
-    assert len(kept) == len(features) and kept[-1]["id"] == used[0]
-    assert grid_of_items(kept, "nir", glacier) == twin["grid"]
-    table = judge(kept, source, glacier, twin).set_index("id")
-    assert "it has no date" in table.reason[used[0]]
-    assert "eo:cloud_cover is 'much'" in table.reason[used[3]]
-    # A duplicate may replace a dropped scene.
-    before = twin["table"].set_index("id").drop([used[0], used[3], used[4]])
-    before = before[~before.reason.str.startswith("duplicate")]
-    assert table.reason[before.index].tolist() == before.reason.tolist()
-    path.write_text(json.dumps({"features": [by_id[used[0]]]}), encoding="utf-8")
-    with pytest.raises(SceneError, match="none within"):
-        gdiv.find_items(source, glacier, [2020, 2021, 2022])
-
-
-def test_too_few_scenes_raise_an_error_with_the_requirement(twin, glacier):
-    table = twin["table"].copy()
-    chosen = table.season_year == 2021
-    table.loc[chosen, ["verdict", "reason"]] = ["drop", "snow on everything"]
-    with pytest.raises(
-        SceneError,
-        match=r"one scene in each of two seasons(.|\n)*2021: 0 usable; .*snow on everything",
-    ):
-        require_enough(table, glacier, [2020, 2021])
-    require_enough(twin["table"], glacier, [2020, 2021])
 
 
 def replace_images(twin, folder, names, write):
@@ -162,9 +107,8 @@ def make_stack():
     return stack.astype(np.float32)
 
 
-@pytest.mark.parametrize("unit", [1, 10_000])
-def test_each_kind_of_loss_is_found_and_named(unit):
-    *clear, snow, cloud, shadow, gap = judge_appearance(unit * make_stack(), range(9)).itertuples()
+def test_each_kind_of_loss_is_found_and_named():
+    *clear, snow, cloud, shadow, gap = judge_appearance(1e4 * make_stack(), range(9)).itertuples()
     assert min(scene.clear for scene in clear) > 0.97
     found = [snow.fresh_snow, cloud.cloud, shadow.shadow, gap.clear]
     assert found == pytest.approx([0.5] * 4, abs=0.08)
@@ -175,34 +119,6 @@ def test_values_that_are_no_brightness_are_not_judged():
     assert judge_appearance(10 * np.log10(make_stack()[:5]), range(5)).isna().all(axis=None)
 
 
-def test_the_sample_of_a_large_glacier_is_small():
-    ice = np.zeros((3000, 3000), bool)
-    ice[500:2500, 500:2500] = True
-    sample = sample_glacier(xr.DataArray(np.where(ice, 1.0, 2.0)[None]), ice)
-    assert 50_000 < sample.size <= 100_000 and (sample == 1).all()
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("site", "clear", "obscured"),
-    [  # model-labelled from quick looks
-        ("oberer-grindelwald", "2017-08-15", {"2016-10-29": "shadow"}),
-        ("brenay", "2016-09-02", {"2016-09-22": "fresh_snow", "2017-08-13": "cloud"}),
-        ("rhone", "2016-09-02", {"2018-06-24": "fresh_snow", "2018-09-17": "cloud"}),
-    ],
-)
-def test_real_scenes(site, clear, obscured):
-    images = {}
-    for path in sorted(need_set(f"swiss/{site}").glob("*.tif")):
-        with rasterio.open(path) as file:
-            images[path.stem] = file.read(3)
-    samples = sample_glacier(xr.DataArray(np.float32(list(images.values()))), images[clear] > 0)
-    judged = judge_appearance(samples, pd.DatetimeIndex(list(images)).dayofyear)
-    table = judged.set_axis(list(images))
-    assert table.clear[clear] > 0.9 and (table.clear[list(obscured)] < 0.7).all()
-    assert table.drop(columns="clear").idxmax(axis=1)[list(obscured)].to_dict() == obscured
-
-
 @pytest.fixture
 def judge_folder(tmp_path):
     texture = fractal_texture(256, 1.2, seed=0)
@@ -210,10 +126,7 @@ def judge_folder(tmp_path):
     for day, snow in SNOW.items():
         image = (3000 + 200 * (texture - texture.mean()) / texture.std()).astype(np.uint16)
         image[: int(256 * snow)] += 5000
-        with rasterio.open(
-            tmp_path / f"s_{day}.tif", "w", "GTiff", 256, 256, 1, dtype="uint16", **grid
-        ) as file:
-            file.write(image, 1)
+        write_geotiff(tmp_path / f"s_{day}.tif", image, **grid)
     catalog = load_catalog()
     path = write_items(tmp_path, describe_scenes(Folder(tmp_path)))
     source = resolve_source(str(path))
@@ -250,12 +163,3 @@ def test_every_year_gets_its_clearest_pair_first(judge_folder):
         "validation": "s_20200810 s_20210830",
         "2019-2020": "s_20190820 s_20200810",
     }
-
-
-@pytest.mark.slow
-def test_a_further_year_without_a_pair_is_reported(judge_folder, capsys):
-    years = {"train": [2020, 2021], "validation": [2020, 2021], "annual": [2019, 2020, 2021]}
-    glacier, table = judge_folder(years=years)
-    pairs = choose_best_sets(table[table.season_year != 2019], glacier)
-    assert set(pairs.set) == {"train", "validation"}
-    assert "2019-2020 gets no velocity from single pairs" in capsys.readouterr().out

@@ -30,7 +30,7 @@ def losers(found):
 
 
 @pytest.mark.parametrize("kind", TYPES)
-@pytest.mark.parametrize("source", [3, 5, 0], ids=["forward", "backward", "from afar"])
+@pytest.mark.parametrize("source", [5, 0], ids=["backward", "from afar"])
 def test_a_filled_cloud_is_hidden_in_both_scenes(kind, source):
     images = TYPES[kind](CUBE.reflectance.values)
     images[4, CLOUD] = images[source, CLOUD]

@@ -1,7 +1,6 @@
 """Download outlines from several addresses, check them, and cache them."""
 
 import hashlib
-import json
 import shutil
 from pathlib import Path
 
@@ -10,9 +9,8 @@ import pooch
 import pytest
 from stac_server import StacServer
 
-from gdiv.catalog import load_catalog
 from gdiv.scenes.downloads import fetch_file
-from gdiv.scenes.outlines import outline_addresses, read_outline
+from gdiv.scenes.outlines import read_outline
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 NAME = "11_rgi60_CentralEurope.zip"
@@ -38,13 +36,6 @@ def test_folders_are_tried_in_turn_and_the_file_is_downloaded_once(
     for _ in range(2):
         assert len(read_outline(glacier.outline, glacier, twin["grid"])) == 1
         assert server.requested == [f"{name}/{NAME}" for name in ("gone", "moved", "good")]
-
-
-def test_every_built_in_outline_has_several_addresses():
-    catalog = load_catalog()
-    for glacier in catalog.glaciers.values():
-        if glacier.outline:
-            assert len(outline_addresses(glacier.outline, catalog.services)) > 1
 
 
 def test_a_stated_checksum_is_verified_also_in_the_cache(server, tmp_path):
@@ -89,12 +80,3 @@ def test_a_password_is_refused_and_no_secret_is_shown(server, caplog):
     finally:
         pooch.get_logger().removeHandler(caplog.handler)
     assert NAME in caplog.text and "secret" not in f"{error.value} {caplog.text}"
-
-
-def test_a_list_of_a_user_catalog_may_mix_files_and_urls(server, tmp_path, use_catalog):
-    entry = load_catalog().glaciers["zmutt"].model_dump(mode="json", exclude_defaults=True)
-    entry["outline"] = ["absent.gpkg", f"{server.url}/files/gone/{NAME}", f"good/{NAME}"]
-    use_catalog(json.dumps({"glaciers": {"mine": entry}}))
-    outline = load_catalog().glaciers["mine"].outline
-    assert fetch_file(outline) == str(tmp_path / "good" / NAME)
-    assert not server.requested

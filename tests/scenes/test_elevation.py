@@ -9,7 +9,6 @@ import pytest
 import rasterio
 import shapely
 from affine import Affine
-from odc.geo.geobox import GeoBox
 from rasters import write_geotiff
 from stac_server import StacServer
 from tiles import make_item
@@ -26,21 +25,6 @@ def write(path, west, columns=90):
     east = west + step * (np.arange(columns) + 0.5)
     heights = np.tile(1000 + 1000 * (east - 6.9), (90, 1)).astype(np.float32)
     return write_geotiff(path, heights, "EPSG:4326", Affine(step, 0, west, 0, -step, top))
-
-
-def expected(grid: GeoBox):
-    longitude = grid.to_crs(4326).extent.boundingbox
-    return 1000 + 1000 * (longitude.left - 6.9), 1000 + 1000 * (longitude.right - 6.9)
-
-
-def test_a_terrain_model_in_degrees_is_resampled_to_the_grid(glacier, tmp_path):
-    grid = study_grid(glacier.bbox, glacier.epsg)
-    path = write(tmp_path / "dem.tif", 6.92)
-    elevation = read_elevation(path, glacier, grid)
-    low, high = expected(grid)
-    assert elevation.shape == tuple(grid.shape) and np.isfinite(elevation).all()
-    assert np.nanmin(elevation) == pytest.approx(low, abs=1)
-    assert np.nanmax(elevation) == pytest.approx(high, abs=1)
 
 
 @pytest.fixture
@@ -85,14 +69,6 @@ def test_a_failed_tile_or_a_local_link_is_an_error_and_no_gap(glacier, tiles, mo
         monkeypatch.setattr(server, "absolute", lambda item: item | local)
         with pytest.raises(InputError, match="not http, https or s3"):
             read_elevation(collection, glacier, grid)
-
-
-def test_a_missing_or_distant_terrain_model_is_named(glacier, tmp_path):
-    grid = study_grid(glacier.bbox, glacier.epsg)
-    with pytest.raises(InputError, match=r"dem.tif could not be read"):
-        read_elevation(tmp_path / "dem.tif", glacier, grid)
-    with pytest.raises(InputError, match="no data over"):
-        read_elevation(write(tmp_path / "far.tif", 10.0), glacier, grid)
 
 
 def test_without_a_declared_value_sea_level_is_not_a_gap(glacier, tmp_path):

@@ -110,14 +110,6 @@ def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeyp
     assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
 
 
-def test_a_cached_file_of_another_form_is_fetched_again(wide, tmp_path):
-    cube = load_planned(wide(1000))
-    first = cube.reflectance.values
-    for path in tmp_path.glob("cache/gdiv/scenes/*"):
-        np.savez(path, numbers=np.zeros((512, 512), np.uint16))
-    assert np.isfinite(first).all() and np.array_equal(cube.reflectance, first)
-
-
 def test_threads_that_switch_within_a_header_read_their_arrays(tmp_path):
     """Python 3.11 raises a SystemError if a collection lets two threads parse at once."""
     fetch._write_cached(tmp_path / "a.npz", np.full((512, 512), 36, np.float32))

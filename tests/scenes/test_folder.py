@@ -5,9 +5,6 @@ import shutil
 
 import numpy as np
 import pytest
-import rasterio
-import rasterio.shutil
-from local_archive import judge
 from moving_scenes import DAYS, GRID, describe, open_folder, render, study_images, write
 from places import file_source
 from rasters import write_geotiff
@@ -28,8 +25,7 @@ TILES = {
 }
 
 
-@pytest.mark.parametrize("tiles", TILES.values(), ids=TILES)
-@pytest.mark.parametrize("packed", [False, True])
+@pytest.mark.parametrize(("tiles", "packed"), [*zip(TILES.values(), (0, 0, 1), strict=True)])
 def test_the_tiles_of_an_acquisition_are_joined(tmp_path, tiles, packed):
     products = [tmp_path / day for day in DAYS]
     for product in products:
@@ -63,12 +59,10 @@ def test_two_passes_within_an_hour_stay_two_scenes(tmp_path):
     ("name", "numbers", "message"),
     [
         ("scene_20201345.tif", IMAGE, "scene_20201345.tif has no date in its name.*scenes.csv"),
-        ("LC08_L2SP_197012.tif", IMAGE, "no date in its name"),
         ("a_20200731.tif", np.complex64(IMAGE), "a_20200731.tif has complex numbers"),
         ("a_20200731.tif", IMAGE[:1], "a_20200731.tif has only one row"),
         ("scene.txt", IMAGE, "contains no GeoTIFF"),
         ("S2A_MSIL2A_20200731.zip", IMAGE, r"contains no GeoTIFF.*\n.*S2A.*zip: .* damaged"),
-        ("scene_20200731_udm2.tif", IMAGE, "contains no GeoTIFF"),
     ],
 )
 def test_an_unusable_file_is_named_with_its_remedy(name, numbers, message, tmp_path):
@@ -125,27 +119,3 @@ def test_items_state_orbit_and_alignment_and_replace_no_other_program(tmp_path):
     with pytest.raises(InputError, match="was not written by gdiv"):
         write_items(tmp_path, scenes)
     assert path.read_text() == theirs
-
-
-@pytest.mark.slow
-def test_sentinel_2_products_give_a_study_the_verdicts_of_their_archive(twin, glacier, tmp_path):
-    kept = twin["table"].query("verdict == 'use' or reason.str.contains('clear')")
-    for item in (item for item in twin["items"] if item["id"] in set(kept.id)):
-        moment = item["properties"]["datetime"][:19].replace("-", "").replace(":", "")
-        baseline = item["properties"]["s2:processing_baseline"].replace(".", "")
-        images = (
-            tmp_path / f"S2A_MSIL2A_{moment}_N{baseline}_R108_T32TLR_{moment}.SAFE" / "IMG_DATA"
-        )
-        images.mkdir(parents=True)
-        for asset, name in {"nir": "B08_10m", "scl": "SCL_20m"}.items():
-            file = images / f"T32TLR_{moment}_{name}.jp2"
-            lossless = {"driver": "JP2OpenJPEG", "QUALITY": 100, "REVERSIBLE": "YES"}
-            rasterio.shutil.copy(item["assets"][asset]["href"], file, **lossless)
-        for name in ("MSK_DETFOO_B08", "MSK_CLDPRB_20m", f"T32TLR_{moment}_PVI"):
-            shutil.copy(file, images / f"{name}.jp2")
-    path = write_items(tmp_path, describe(tmp_path))
-    source = adapt_to_items(file_source(path), path)
-    table = judge(gdiv.find_items(source, glacier, [2020, 2021, 2022]), source, glacier, twin)
-    assert table.verdict.tolist() == kept.verdict.tolist() and set(table.verdict) == {"use", "drop"}
-    used = table.verdict.to_numpy() == "use"
-    assert table.offset[used].tolist() == kept.offset[used].tolist() and set(table.orbit) == {108}

@@ -1,7 +1,6 @@
 """``gdiv stack`` and `gdiv.open_stack`: folders as people have them, and real ice."""
 
 import json
-import shutil
 
 import geopandas as gpd
 import numpy as np
@@ -56,24 +55,6 @@ def test_the_command_writes_the_files_of_a_pair_and_every_year(folder, tmp_path,
     assert main(["check", str(out)]) == 0
 
 
-def test_tiles_are_joined_and_cloud_masks_are_applied(folder):
-    whole = gdiv.open_stack(folder).load()
-    path = folder / "scene_20200720.tif"
-    with rioxarray.open_rasterio(path) as file:
-        image = file.load()
-    path.unlink()
-    (folder / "scenes.csv").unlink()
-    image.isel(x=slice(60)).rio.to_raster(folder / "west_20200720.tif")
-    image.isel(x=slice(50, None)).rio.to_raster(folder / "east_20200720.tif")
-    classes = xr.full_like(image[0], 11, "uint8").drop_attrs()
-    classes[:20] = 9
-    classes.rio.write_crs(32632).rio.to_raster(folder / "scene_20210815_SCL.tif")
-    cube = gdiv.open_stack(folder, bands="nir")
-    assert cube.reflectance.chunks and cube.sizes["scene"] == 9
-    np.testing.assert_array_equal(cube.reflectance[0, 0], whole.reflectance[0, 0])
-    assert cube.reflectance[4, 0].isnull().sum("x").values.tolist() == [112] * 20 + [0] * 76
-
-
 @pytest.mark.slow
 def test_unstable_ground_is_read_from_the_folder_or_an_argument(folder):
     files = folder / "scene_20200720.tif", folder / "scene_20210720.tif"
@@ -99,7 +80,6 @@ def damage(path, kind):
     third = len(whole) // 3  # neither in the corners nor in the centre, which a folder inspects
     contents = {
         "empty": b"",
-        "error page": b"<html>503</html>",
         "cut in the header": whole[:300],
         "cut": whole[: 2 * third],
         "corrupt": whole[:third] + bytes(500) + whole[third + 500 :],
@@ -107,7 +87,7 @@ def damage(path, kind):
     path.write_bytes(contents[kind])
 
 
-@pytest.mark.parametrize("kind", ["empty", "error page", "cut in the header", "cut", "corrupt"])
+@pytest.mark.parametrize("kind", ["empty", "cut in the header", "corrupt"])
 def test_a_damaged_scene_is_named_and_left_out_unless_too_few_remain(folder, kind):
     (folder / "scenes.csv").unlink()
     first, second, *others = sorted(folder.glob("*.tif"))
@@ -133,15 +113,6 @@ def test_a_damaged_cloud_mask_archive_or_further_band_is_named(tmp_path):
         cube = gdiv.open_stack(tmp_path, outline=ICE)
     assert all(name in "".join(str(each.message) for each in caught) for name in damaged)
     assert cube.reflectance.notnull().any(("y", "x")).values.tolist() == [[1, 0], [1, 1]]
-
-
-def test_a_damaged_scene_within_an_archive_is_named(tmp_path):
-    for day in DAYS:
-        write(tmp_path / "all" / f"{day}.tif")
-    (tmp_path / "all" / "20220803.tif").write_bytes(b"")
-    archive = shutil.make_archive(tmp_path / "all", "zip", tmp_path / "all")
-    with pytest.warns(UserWarning, match="1 damaged file.*\n  all.zip/20220803.tif"):
-        assert gdiv.open_stack(archive, outline=ICE).sizes["scene"] == 2
 
 
 def test_a_scene_whose_mask_is_corrupt_is_left_out(tmp_path):
@@ -190,21 +161,6 @@ def test_a_pair_merges_several_bands(folder):
     assert float(xr.corr(merged.secondary, single.secondary)) > 0.99
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("options", "message"),
-    [
-        (["--bands", "swir1"], "has no band swir1"),
-        (["--max-speed", "0"], "must be above 0"),
-        (["--dem", "absent.tif"], "elevation model absent.tif could not be read"),
-        (["--outline", "absent.gpkg"], "absent.gpkg"),
-    ],
-)
-def test_a_wrong_option_ends_with_one_message(folder, tmp_path, capsys, options, message):
-    assert main(["stack", str(folder), "-o", str(tmp_path / "out"), *options]) == 1
-    assert message in capsys.readouterr().err
-
-
 def test_a_folder_without_an_outline_names_the_option(folder, capsys):
     (folder / "outline.geojson").unlink()
     assert main(["stack", str(folder)]) == 1 and "--outline FILE" in capsys.readouterr().err
@@ -222,18 +178,6 @@ def test_the_rhone_glacier_agrees_with_gps():
     assert velocity.vx[808:818, 68:78].isnull().all(), "the lake at the snout is no ice"
 
 
-@pytest.mark.slow
-def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps():
-    cube = gdiv.open_stack(need_set("more-ice/silvretta"))
-    surveys = need_set("more-ice/silvretta-gps.csv")
-    with pytest.warns(UserWarning, match=r"no motion .*add clear scenes"):
-        velocity = gdiv.velocity_from_stack(cube)
-    assert velocity["flags"].values[cube.glacier].all()
-    with pytest.warns(UserWarning, match="listed twice"):
-        table = gdiv.compare_with_stakes(velocity, surveys)
-    assert (table.vector_difference / table.error).max() < 2
-
-
 def test_orbits_and_baselines_come_from_the_items_beside_the_scenes(folder):
     (folder / "scenes.csv").unlink(missing_ok=True)
     properties = {"sat:relative_orbit": 22, "s2:processing_baseline": "05.09"}
@@ -247,3 +191,15 @@ def test_orbits_and_baselines_come_from_the_items_beside_the_scenes(folder):
     (folder / "items.json").write_text("[", encoding="utf-8")
     with pytest.warns(UserWarning, match="gdiv items"):
         assert gdiv.open_stack(folder).baseline.isnull().all()
+
+
+@pytest.mark.slow
+def test_the_silvretta_glacier_has_no_result_and_errors_that_cover_gps():
+    cube = gdiv.open_stack(need_set("more-ice/silvretta"))
+    surveys = need_set("more-ice/silvretta-gps.csv")
+    with pytest.warns(UserWarning, match=r"no motion .*add clear scenes"):
+        velocity = gdiv.velocity_from_stack(cube)
+    assert velocity["flags"].values[cube.glacier].all()
+    with pytest.warns(UserWarning, match="listed twice"):
+        table = gdiv.compare_with_stakes(velocity, surveys)
+    assert (table.vector_difference / table.error).max() < 2

@@ -1,34 +1,19 @@
-"""The grid of a study, and its projection."""
+"""Any pixels get a north-up grid in metres, with the scale and the north of its projection."""
 
 import numpy as np
 import pytest
 from affine import Affine
 from odc.geo.geobox import GeoBox
-from pyproj import Transformer
+from pyproj import Geod, Transformer
 
-from gdiv.catalog import load_catalog
+from gdiv.base.errors import InputError
 from gdiv.scenes.grid import (
-    box_polygon,
-    false_northing,
+    choose_projection,
     map_scale,
     meridian_convergence,
-    same_zone,
     study_grid,
-    utm_half,
 )
-
-
-def test_study_grid_covers_the_bounding_box():
-    entry = load_catalog().glaciers["tasman"]
-    grid = study_grid(entry.bbox, entry.epsg)
-    corners = Transformer.from_crs(4326, entry.epsg, always_xy=True).transform_bounds(*entry.bbox)
-    box = grid.boundingbox
-    assert (
-        box.left <= corners[0]
-        and box.bottom <= corners[1]
-        and box.right >= corners[2]
-        and box.top >= corners[3]
-    )
+from gdiv.scenes.placing import describe_difference, metric_grid
 
 
 @pytest.mark.parametrize(
@@ -45,33 +30,92 @@ def test_a_box_across_180_degrees_has_a_small_grid(box, crs):
     assert left < middle[0] < right and bottom < middle[1] < top
 
 
-def test_only_utm_zones_have_halves():
-    assert (utm_half(32618, is_southern=True), utm_half(3031, is_southern=True)) == (32718, 3031)
+@pytest.mark.parametrize(
+    ("crs", "left", "top"),
+    [
+        (32718, 620000, 4400000),
+        (3413, -200000, -2700000),
+        (3031, 40000, 1000),  # around the pole, where the angle jumps
+        (2056, 2600000, 1100000),
+    ],
+)
+def test_scale_and_north_are_those_of_the_ellipsoid(crs, left, top):
+    box = GeoBox((300, 200), Affine(10, 0, left, 0, -10, top), crs)
+    scale, convergence = map_scale(box), meridian_convergence(box)
+    to_degrees = Transformer.from_crs(crs, 4326, always_xy=True)
+    for row, column in ((0, 0), (150, 70), (299, 199)):
+        x, y = float(scale.x[column]), float(scale.y[row])
+        start, end = to_degrees.transform(x, y), to_degrees.transform(x, y + 10)
+        azimuth, _, distance = Geod(ellps="WGS84").inv(*start, *end)
+        assert 10 / float(scale[row, column]) == pytest.approx(distance, rel=1e-5)
+        assert abs((azimuth - float(convergence[row, column]) + 180) % 360 - 180) < 0.01
 
 
-def test_a_box_may_cross_180_degrees():
-    assert box_polygon((179, -78, -179, -77)).area == 2.0
+def grid(crs, *transform):
+    return GeoBox((20, 20), Affine(*transform), crs)
 
 
-def test_pixel_edges_lie_at_multiples_of_the_spacing():
-    grid = study_grid((6.93, 45.88, 6.94, 45.89), 32632)
-    assert (grid.width, grid.height) == (84, 116)
-    assert (grid.affine.c % 10, grid.affine.f % 10) == (0.0, 0.0)
+@pytest.mark.parametrize(
+    "given",
+    [
+        grid(32718, 6.08, 0, 6e5, 0, -6.08, 4.4e6),
+        grid(3413, 15, 0, -2e5, 0, -15, -2.2e6),
+        grid(3031, 15, 0, -1.6e6, 0, -15, -3e5),
+        grid(2056, 0.5, 0, 2.6e6, 0, -0.5, 1.1e6),
+    ],
+)
+def test_square_pixels_in_metres_are_kept(given):
+    assert metric_grid(given) == given
 
 
-def test_both_halves_are_one_zone():
-    assert (same_zone(32618, 32718), same_zone(32618, 32619)) == (True, False)
+@pytest.mark.parametrize(
+    ("given", "epsg", "size"),
+    [
+        (grid(4326, 9e-5, 0, 7, 0, -9e-5, 46), 32632, 10),
+        (grid(4326, 9e-5, 0, 15, 0, -9e-5, 79), 32633, 10),
+        (grid(4326, 9e-5, 0, 100, 0, -9e-5, -85), 3031, 9.8),
+        (grid(2277, 10, 0, 2.4e6, 0, -10, 1e7), 32614, 3),  # feet
+        (grid(3857, 10, 0, 7e5, 0, -10, 5.7e6), 32632, 7),
+        (grid(32632, 10, 2, 3e5, 2, -10, 5e6), 32632, 10),
+        (grid(32632, 0, 10, 3e5, 10, 0, 5e6), 32632, 10),
+        (grid(32632, 10, 0, 3e5, 0, -10.0001, 5e6), 32632, 10),
+    ],
+)
+def test_other_pixels_become_square_and_north_up_in_metres(given, epsg, size):
+    metric = metric_grid(given)
+    width, shear, _, turn, height, _ = metric.affine[:6]
+    assert (metric.crs.epsg, width, height, shear, turn) == (epsg, size, -size, 0, 0)
+    assert metric_grid(metric) == metric
 
 
-def test_the_halves_of_a_zone_differ_by_the_false_northing():
-    assert (false_northing(32618, 32718), false_northing(32718, 32618)) == (10000000.0, -10000000.0)
+def test_a_projection_without_a_position_is_refused():
+    local = 'LOCAL_CS["site",UNIT["metre",1],AXIS["X",EAST],AXIS["Y",NORTH]]'
+    with pytest.raises(InputError, match="no position on the Earth; georeference it"):
+        metric_grid(grid(local, 1, 0, 0, 0, -1, 0))
 
 
-def test_the_scale_on_the_central_meridian_is_that_of_utm():
-    utm = GeoBox((8, 8), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
-    assert round(float(map_scale(utm).mean()), 4) == 0.9996
+def test_zones_are_those_of_the_scenes_at_180_degrees_and_in_norway():
+    places = [(179.9, 66), (-179.9, -66), (180, 66), (2.9, 61.7), (5.6, 61.7), (12, 61.7)]
+    zones = [choose_projection(*each) for each in places]
+    assert zones == [32660, 32701, 32601, 32631, 32632, 32633]
+    svalbard = [choose_projection(east, 79) % 100 for east in (-1, 8, 9, 20, 21, 32, 33, 41, 42)]
+    assert svalbard == [30, 31, 33, 33, 35, 35, 37, 37, 38]
 
 
-def test_true_north_is_to_the_left_east_of_the_polar_grids_meridian():
-    polar = GeoBox((8, 8), Affine(100, 0, 200000, 0, -100, -2000000), "EPSG:3413")
-    assert round(float(meridian_convergence(polar).mean()), 1) == 5.7
+@pytest.mark.parametrize(
+    ("stored", "difference"),
+    [
+        (grid(32632, 10, 0, 3e5 + 500, 0, -10, 5e6 - 30), ""),
+        (grid(32732, 10, 0, 3e5, 0, -10, 1.5e7), ""),
+        (grid(32632, 10, 0, 3e5, 0, 10, 5e6), ""),
+        (
+            grid(32632, 10, 0, 3e5 + 4, 0, -10, 5e6),
+            "pixels 0.40 px east and 0.00 px south of the grid",
+        ),
+        (grid(32632, 15, 0, 3e5, 0, -15, 5e6), "pixels of 15 m"),
+        (grid(32632, 8, 6, 3e5, 6, -8, 5e6), "rotated pixels"),
+        (grid(2154, 10, 0, 3e5, 0, -10, 5e6), "pixels of EPSG:2154"),
+    ],
+)
+def test_differences_from_a_grid_are_described(stored, difference):
+    assert describe_difference(stored, grid(32632, 10, 0, 3e5, 0, -10, 5e6)) == difference

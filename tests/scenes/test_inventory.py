@@ -1,6 +1,5 @@
 """A name, an identifier, a position or an outline leads to one glacier, or to a clear error."""
 
-import pandas as pd
 import pytest
 from small_world import RGI7, make_ice, write_inventory
 
@@ -19,6 +18,8 @@ FOUND = {
     "Columbia, canada": "02-00001",
     "Khumbu": "15-00001",  # by the gazetteer
     "-68.145, -16.274": "16-00001",
+    "G291855E16274S": "16-00001",
+    "68.145° W, 16.274° S": "16-00001",
     (86.835, 27.966): "15-00001",
 }
 REFUSED = {
@@ -88,7 +89,6 @@ def test_a_damaged_cache_is_read_again(small_world, tmp_path):
     ("file", "glacier", "remedy"),
     [
         ("glaciers.parquet", "Zongo", "another copy.*a file with the outline"),
-        ("names.parquet", "Zongo", "another copy"),
         ("glaciers.parquet", make_ice()[-1:], "inventory: null"),  # only its neighbours are read
         ("photon", "Columbia, Canada", "LON,LAT"),
         ("countries", "Columbia, Canada", "LON,LAT"),
@@ -140,16 +140,6 @@ def test_names_with_dots_and_slashes_are_no_paths(tmp_path, monkeypatch):
     (tmp_path / "zongo").mkdir()  # the results of an earlier run
     names = ["St. Anna", "st.anna", "M.Fort", "Glacier de Tré-la-Tête", "Vadret da/Morteratsch"]
     assert not any(map(is_outline, [*names, "zongo", "RGI60-11.01238", "50.5S,73.1W"]))
-
-
-def test_no_published_name_is_a_path(real):
-    names = pd.read_csv(real / "rgi7-alps-names.csv").glac_name.dropna()
-    assert len(names) > 2000 and not list(filter(is_outline, names))
-
-
-@pytest.mark.parametrize("text", ["G291855E16274S", "16.274S 68.145W", "68.145° W, 16.274° S"])
-def test_a_glims_identifier_and_hemispheres_name_a_position(small_world, text):
-    assert find_glacier(text).name == "Zongo"
 
 
 def test_a_stem_in_another_language_does_not_hide_a_larger_glacier(small_world):

@@ -25,7 +25,7 @@ def print_fates(folder, capsys):
     return describe(folder).id.tolist(), fates
 
 
-@pytest.mark.parametrize("form", ["zip", "tar", "gztar"])
+@pytest.mark.parametrize("form", ["zip", "gztar"])
 def test_archives_are_read_in_place_unless_they_are_unpacked(form, tmp_path):
     scenes = tmp_path / "glaçier {a} & 100% (2020)"
     products = [tmp_path / f"LC08_L1TP_195028_{day}_20220101_02_T1" for day in DAYS]
@@ -72,6 +72,7 @@ def test_every_file_is_a_scene_or_has_a_printed_fate(tmp_path, capsys):
         "i.vrt": "rio convert",
         "j.nc": "cannot be read",
         "k.h5": "xarray",
+        "l.zarr": "xarray",
         "stakes.csv": "compared with the velocity",
         "stakes.gpkg": "because stakes.csv is read",
         "poles.csv": "not read",
@@ -103,13 +104,6 @@ def test_results_among_the_scenes_are_left_out_without_advice(tmp_path, capsys):
     scenes, fates = print_fates(tmp_path, capsys)
     assert len(scenes) == 1 and "preview" in fates["picture.png"]
     assert "result of gdiv" in fates["mine.nc"] == fates["vx.tif"]
-
-
-def test_a_product_in_zarr_gets_advice_that_works(tmp_path):
-    (tmp_path / "product.zarr").mkdir()
-    for source in (tmp_path, tmp_path / "product.zarr"):
-        with pytest.raises(InputError, match="xarray"):
-            describe(source)
 
 
 def assert_both_read(folder, files, times, orbits=(0, 0)):
@@ -181,13 +175,15 @@ def test_the_table_overrules_a_name_which_may_add_the_time_of_day(tmp_path):
 @pytest.mark.parametrize(
     ("rows", "message"),
     [
-        ("a.tif,2020-08-03\na,2020-08-04", "row 3: an earlier row lists a.tif"),
+        ("a.tif,2020-08-03\na,2020-08-04", "cell A3: .* an earlier row lists"),
         ("a.tif,2020-08-03\nc.tif,2020-08-04", "names the file c.tif, which does not exist"),
+        (",2020-08-03,65", "cell A2: .* is empty"),
+        ("a.tif,2020-08-03,6.5", "cell C2: .* not an integer"),
         ("a.tif,03/08/2020", "cell B2: .* may be 2020-08-03"),
     ],
 )
 def test_a_fault_of_the_table_is_named(rows, message, tmp_path):
     write(tmp_path / "a.tif")
-    (tmp_path / "scenes.csv").write_text(f"file,date\n{rows}")
+    (tmp_path / "scenes.csv").write_text(f"file,date,orbit\n{rows}")
     with pytest.raises(InputError, match=message):
         describe(tmp_path)

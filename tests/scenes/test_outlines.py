@@ -1,16 +1,22 @@
-"""Read outlines: of the glacier and of others, in any format and projection."""
+"""Read outlines in any format and projection: the ice of one survey, without rock and lakes."""
 
 import shutil
+from datetime import datetime
 
 import geopandas as gpd
 import numpy as np
 import pandas as pd
 import pytest
 import shapely
+from affine import Affine
+from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import InputError
+import gdiv
+from gdiv.base.errors import InputError, LimitError
+from gdiv.region.entries import Selection, describe_glaciers
 from gdiv.scenes import outlines
 from gdiv.scenes.masks import make_masks
+from gdiv.scenes.outlines import read_area, read_outline
 
 
 def test_an_outline_outside_the_study_raises_an_error(twin, glacier, tmp_path):
@@ -23,60 +29,14 @@ def test_an_outline_outside_the_study_raises_an_error(twin, glacier, tmp_path):
         outlines.read_outline(tmp_path / "none.geojson", glacier, twin["grid"])
 
 
-def test_a_zipped_shapefile_is_read(twin, glacier, twin_folder, tmp_path):
-    gpd.read_file(twin_folder / "outline.geojson").to_file(tmp_path / "outline.shp")
-    archive = shutil.make_archive(str(tmp_path / "zipped"), "zip", tmp_path)
-    assert len(outlines.read_outline(archive, glacier, twin["grid"])) == 1
-
-
-@pytest.mark.parametrize(
-    ("crs", "name"), [(32632, "a.geojson"), (32632, "a.gpkg"), (2154, "a.shp")]
-)
-def test_an_outline_in_any_projection_gives_the_same_ice(
-    crs, name, twin, glacier, twin_folder, tmp_path
-):
-    own = gpd.read_file(twin_folder / "outline.geojson")
-    own.to_crs(crs).to_file(tmp_path / name)
-    ice = outlines.read_outline(tmp_path / name, glacier, twin["grid"])
-    expected = outlines.read_outline(twin_folder / "outline.geojson", glacier, twin["grid"])
-    masks = [make_masks(each, twin["grid"]).glacier for each in (ice, expected)]
-    assert (masks[0] != masks[1]).mean() < 1e-3
-
-
-def test_only_the_glaciers_own_outline_is_taken_from_every_version_of_the_inventory(
-    twin, glacier, twin_folder, tmp_path
-):
-    own = gpd.read_file(twin_folder / "outline.geojson")[["geometry"]].dissolve()
-    other = own.set_geometry(own.translate(0.003))
-    both = gpd.GeoDataFrame(geometry=[*own.geometry, *other.geometry], crs=own.crs)
-    for column, names in (("RGIId", ("RGI60-11.03643", "x")), ("rgi_id", ("RGI60-11.03643", "x"))):
-        path = tmp_path / f"{column}.gpkg"
-        both.assign(**{column: names}).to_file(path)
-        assert len(outlines.read_outline(path, glacier, twin["grid"])) == 1
-
-
-@pytest.mark.parametrize(
-    ("shape", "message"),
-    [
-        (shapely.LineString([(6.93, 45.89), (6.94, 45.9)]), "LineString but no polygons"),
-        (shapely.Point(6.94, 45.895), "Point but no polygons"),
-    ],
-)
-def test_shapes_other_than_polygons_are_rejected_by_name(shape, message, twin, glacier, tmp_path):
-    gpd.GeoDataFrame(geometry=[shape], crs=4326).to_file(tmp_path / "a.geojson")
-    with pytest.raises(InputError, match=message):
-        outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
-
-
-def test_a_shapefile_without_projection_is_rejected_with_a_remedy(
-    twin, glacier, twin_folder, tmp_path
-):
+def test_shapes_without_a_projection_or_an_area_are_rejected(twin, glacier, twin_folder, tmp_path):
     gpd.read_file(twin_folder / "outline.geojson").to_file(tmp_path / "a.shp")
     (tmp_path / "a.prj").unlink()
     with pytest.raises(InputError, match="has no CRS; .*set_crs"):
         outlines.read_outline(tmp_path / "a.shp", glacier, twin["grid"])
-    with pytest.raises(InputError, match="has no CRS; .*set_crs"):
-        outlines.read_polygons(tmp_path / "a.shp", "outline", twin["grid"])
+    gpd.GeoSeries([shapely.Point(6.94, 45.895)], crs=4326).to_file(tmp_path / "a.geojson")
+    with pytest.raises(InputError, match="Point but no polygons"):
+        outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
 
 
 def test_other_glaciers_of_an_inventory_are_distinguished(twin, glacier, tmp_path):
@@ -102,7 +62,7 @@ def test_a_zip_with_folders_self_crossings_and_empty_shapes_are_read(
 ):
     folder = tmp_path / "files" / "inner"
     folder.mkdir(parents=True)
-    gpd.read_file(twin_folder / "outline.geojson").to_file(folder / "outline.shp")
+    gpd.read_file(twin_folder / "outline.geojson").to_crs(2154).to_file(folder / "outline.shp")
     archive = shutil.make_archive(str(tmp_path / "zipped"), "zip", tmp_path / "files")
     assert len(outlines.read_outline(archive, glacier, twin["grid"])) >= 1
     bow = shapely.Polygon([(6.93, 45.89), (6.95, 45.9), (6.95, 45.89), (6.93, 45.9)])
@@ -116,18 +76,6 @@ def test_a_broken_geojson_is_named(twin, glacier, tmp_path):
     with pytest.raises(InputError, match=r"a.geojson .*valid GeoJSON.*export it again") as error:
         outlines.read_outline(tmp_path / "a.geojson", glacier, twin["grid"])
     assert "vsimem" not in str(error.value)
-
-
-def test_layers_of_other_content_are_left_out(twin, twin_folder, tmp_path):
-    """Readers take the first layer, which may contain stakes or a moraine."""
-    ice = gpd.read_file(twin_folder / "outline.geojson")[["geometry"]]
-    path = tmp_path / "project.gpkg"
-    ice.set_geometry(ice.representative_point()).to_file(path, layer="stakes")
-    ice.to_file(path, layer="glacier")
-    assert outlines.read_polygons(path, "outline", twin["grid"]).area.sum() > 0
-    ice.to_file(path, layer="moraine")
-    with pytest.warns(UserWarning, match="as outline: glacier; left out by their names: moraine"):
-        assert set(outlines.read_polygons(path, "outline", twin["grid"]).gdiv_layer) == {"glacier"}
 
 
 def test_rock_within_the_ice_of_a_glims_download_is_not_ice(twin, glacier, tmp_path):
@@ -163,7 +111,111 @@ def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin,
     assert ice.count_coordinates().sum() < 5000
     assert ice.area.sum() == pytest.approx(traced.area.sum(), rel=1e-3)
     monkeypatch.setitem(outlines.LIMITS, "vertices", (1000, "simplify"))
-    with pytest.raises(InputError, match=r"100,001 vertices.*1,000; simplify"):
+    with pytest.raises(LimitError, match=r"100,001 vertices.*1,000; simplify"):
         outlines.read_area(traced, "outline", grid)
     with_distant_ice = pd.concat([circle(100, grid), traced.translate(50_000)])
     assert len(outlines.read_area(with_distant_ice, "outline", grid)) == 1
+
+
+GRID = GeoBox((200, 200), Affine(10, 0, 339500, 0, -10, 5085500), "EPSG:32632")
+WHEN = datetime(2021, 1, 1)
+
+
+def square(left, side):
+    return shapely.box(339600 + left, 5083700, 339600 + left + side, 5083700 + side)
+
+
+def shapes(*squares, **columns):
+    return gpd.GeoDataFrame(columns, geometry=list(squares), crs=32632)
+
+
+def area(source, when=WHEN, kind="outline"):
+    return read_area(source, kind, GRID, when).union_all().area
+
+
+OLD, NEW, ROCK = square(0, 1200), square(100, 600), square(200, 100)
+
+
+@pytest.mark.parametrize(
+    "columns",
+    [
+        {
+            "src_date": ["1850-09-01T00:00:00", "2015-08-29T00:00:00"],
+            "anlys_time": ["2020", "2016"],
+        },
+        {"BgnDate": ["18509999", "20159999"]},
+        {"year_acq": [1850, 2015]},
+        {"Jahr": [1850.0, 2015.0]},
+        {"created_date": ["2021-01-01", "1999-01-01"], "Date": ["1.9.1850", "29.8.2015"]},
+        {"Name": ["Outline 1850", "Outline 2015"]},
+    ],
+    ids=lambda columns: list(columns)[-1],
+)
+def test_the_survey_nearest_to_the_scenes_is_used(columns):
+    with pytest.warns(UserWarning, match="several dates; used: 2015.*; left out: 1850"):
+        assert area(shapes(OLD, NEW, **columns)) == NEW.area
+    with pytest.warns(UserWarning, match="used: 1850"):
+        assert area(shapes(OLD, NEW, **columns), datetime(1900, 1, 1)) == OLD.area
+
+
+def test_neighbours_of_different_dates_are_all_kept():
+    assert area(shapes(square(0, 500), square(490, 500), year=[2003, 2015])) == 990 * 500
+
+
+def test_parts_of_an_older_survey_that_have_melted_are_left_out():
+    melted = square(1300, 100)
+    with pytest.warns(UserWarning, match="left out: 1850"):
+        assert area(shapes(OLD, melted, NEW, year=[1850, 1850, 2015])) == NEW.area
+    inventory = shapes(OLD, melted, NEW, year=[1850, 1850, 2015], glac_id=["a", "b", "a"])
+    with pytest.warns(UserWarning, match="used: 1850, 2015"):  # b has no other outline
+        assert area(inventory) == NEW.area + melted.area
+
+
+def test_polygons_named_as_rock_or_lakes_are_not_ice():
+    drawn = shapes(NEW, ROCK, square(800, 100), Name=["Black Rock Glacier", "Nunatak 1", "lake"])
+    with pytest.warns(UserWarning, match="rock is subtracted|other ground: 1 polygon"):
+        assert area(drawn) == NEW.area - ROCK.area
+
+
+def test_overlapping_outlines_without_dates_are_named():
+    with pytest.warns(UserWarning, match="overlap and have no dates"):
+        assert area(shapes(OLD, NEW)) == OLD.area
+
+
+def test_pair_study_and_region_read_the_same_ice(glacier, tmp_path):
+    """Only the rock of the selected survey is subtracted."""
+    path = tmp_path / "glims.gpkg"
+    kinds = ["glac_bound", "intrnl_rock"] * 2 + ["pro_lake"]
+    dates = ["1850-09-01"] * 2 + ["2015-08-29"] * 3
+    polygons = OLD, square(400, 50), NEW, ROCK, square(800, 100)
+    shapes(*polygons, line_type=kinds, src_date=dates).to_file(path)
+    images = np.random.default_rng(0).normal(size=(2, *GRID.shape))
+    with pytest.warns(UserWarning, match="several dates|rock is subtracted|as lakes") as notes:
+        pair = gdiv.open_pair(
+            *images, geobox=GRID, dates=("2020-08-03", "2021-08-08"), outline=path
+        )
+        study = read_outline(path, glacier, GRID)
+        (entry,) = describe_glaciers(
+            path, tmp_path / "outlines", Selection([2020, 2021], min_area=0.1)
+        ).values()
+    region = gpd.read_file(entry["outline"]).to_crs(32632)
+    areas = [100 * int(pair.glacier.sum()), study.area.sum(), region.area.sum()]
+    assert areas == pytest.approx([NEW.area - ROCK.area] * 3)
+    assert sum(note.category is UserWarning for note in notes) == 9
+
+
+@pytest.mark.parametrize(
+    ("layers", "kind", "expected"),
+    [
+        ({"basin": NEW, "tongue": square(700, 100)}, "outline", NEW.area + 100**2),
+        ({"extent_1850": OLD, "extent_2015": NEW}, "outline", NEW.area),
+        ({"glacier": NEW, "nunataks": ROCK, "lakes": OLD}, "outline", NEW.area - ROCK.area),
+        ({"rock glacier": NEW, "stable_ground": OLD}, "outline", NEW.area),
+        ({"glacier": NEW, "stable_ground": ROCK}, "stable ground", ROCK.area),
+    ],
+)
+def test_layers_are_joined_or_selected_by_their_names(layers, kind, expected, tmp_path):
+    for number, (name, polygon) in enumerate(layers.items()):
+        shapes(polygon).to_crs(2056 if number else 32632).to_file(tmp_path / "a.gpkg", layer=name)
+    with pytest.warns(UserWarning, match="layers read as|several dates|rock is subtracted"):
+        assert area(tmp_path / "a.gpkg", kind=kind) == pytest.approx(expected, rel=1e-4)

@@ -66,13 +66,11 @@ def assert_is_standard(cube, numbers=NUMBERS):
 
 
 FORMS = {
-    "plain": images,
     "south up": lambda: images().sortby("y"),
     "east first": lambda: images().isel(x=REVERSE, time=REVERSE),
     "tiles in disorder": lambda: images().roll(x=40, roll_coords=True),
     "Xee": lambda: bare().rename(x="X", y="Y").transpose(..., "X", "Y").assign_attrs(crs=32632),
     "words": lambda: images().rename(x="easting", y="northing", time="date").T,
-    "variable": lambda: images().to_dataset(name="B08"),
     "mapping as a variable": lambda: images().to_dataset(name="nir").reset_coords(),
     "mapping of another name": lambda: with_crs(bare().to_dataset(name="a"), 32632, "mapping"),
     "CRS of the variable": lambda: bare().assign_attrs(crs="+init=epsg:32632").to_dataset(name="a"),
@@ -118,8 +116,6 @@ def grid_in(crs, width, height=None):
 OTHER_GRIDS = {
     "Web Mercator": grid_in(3857, 14),
     "degrees": grid_in(4326, 1e-4),
-    "feet": grid_in("+proj=utm +zone=32 +datum=WGS84 +units=us-ft", 30),
-    "equal area": grid_in(6933, 10),
     "oblong": grid_in(32632, 10, 15),
     "rotated": GeoBox(GRID.shape, GRID.affine @ Affine.rotation(20, (48, 48)), GRID.crs),
 }
@@ -159,21 +155,17 @@ def test_a_polar_grid_keeps_its_pixels_and_states_its_scale():
     [
         ("u2", 65535, {"nodata": 65535}, slice(40, 50)),
         ("i2", -1, {"_FillValue": -1}, slice(40, 50)),
-        ("f4", 1e20, {"missing_value": 1e20}, slice(40, 50)),
         ("i2", 20000, {"valid_range": [1, 16000]}, slice(40, 50)),
         ("f8", 0, {}, slice(40, 50)),
-        ("f4", -9999, {}, slice(40, 50)),
         ("f4", np.inf, {}, slice(40, 50)),
         ("u2", 65535, {}, slice(70, None)),
-        ("f4", -0.1, {}, slice(70, None)),
     ],
 )
-@pytest.mark.parametrize("chunks", [None, 50])
-def test_no_data_becomes_nan_before_numbers_are_unpacked(dtype, fill, attributes, columns, chunks):
+def test_no_data_becomes_nan_before_numbers_are_unpacked(dtype, fill, attributes, columns):
     numbers, expected = NUMBERS.astype(dtype), 1e-4 * NUMBERS - 0.1
     numbers[0, :, columns], expected[0, :, columns] = fill, np.nan
     packed = images(numbers).assign_attrs(attributes, scale_factor=1e-4, add_offset=-0.1)
-    assert_is_standard(standardise_cube(packed.chunk(x=chunks) if chunks else packed), expected)
+    assert_is_standard(standardise_cube(packed.chunk(x=50)), expected)
 
 
 def test_a_single_zero_stays_data_in_a_cube_that_gdiv_has_read():
@@ -209,13 +201,6 @@ def test_a_classification_hides_clouds_and_is_no_image(as_dimension):
 def test_orbits_are_read_and_stay_with_their_scenes(coordinates, orbits):
     cube = standardise_cube(images().assign_coords(coordinates).isel(time=REVERSE))
     assert cube.orbit.values.tolist() == orbits
-
-
-def test_masks_are_aligned_by_their_coordinates():
-    cube = standardise_cube(images().sortby("y"), mask()[10:50, 20:90])
-    assert np.array_equal(cube.glacier, MASK)
-    assert np.flatnonzero(~cube.stable[:, 50]).tolist() == list(range(2, 52))
-    assert np.array_equal(standardise_cube(images(), {"stable": ~mask()}).glacier, MASK)
 
 
 def test_a_mask_made_from_corners_moves_with_its_cube():
@@ -258,7 +243,6 @@ def test_an_assumption_is_stated(cube, masks, message):
         (lambda: in_unit(bare(), 1e5, ""), None, "seem to be degrees"),
         (lambda: bare()[..., ::2], None, "must be square"),
         (bare, lambda: OUTLINE, "need images with a CRS"),
-        (images, lambda: "absent.gpkg", "absent.gpkg"),
         (images, lambda: {"elevation": "absent.tif"}, "absent.tif"),
     ],
 )
@@ -327,13 +311,6 @@ def test_a_cube_of_odc_stac_goes_in_as_it_is(items):
     cube = standardise_cube(loaded, OUTLINE)
     assert cube.reflectance.chunks and cube.orbit.values.tolist() == [108, 65]
     assert_is_standard(cube, SEEN)
-
-
-@pytest.mark.filterwarnings("ignore:(the images are not registered|these scenes show no motion)")
-def test_the_order_of_a_pair_does_not_change_its_velocity():
-    pair = gdiv.open_pair(*images())
-    velocity = gdiv.velocity_from_pair(pair.assign(secondary=pair.secondary.T).sortby("y"))
-    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
 
 
 def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():

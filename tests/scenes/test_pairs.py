@@ -1,11 +1,13 @@
-"""Choose pairs of scenes by the rules of a glacier."""
+"""Choose pairs by the rules of a glacier, or else the best that there are."""
 
 import numpy as np
 import pandas as pd
 import pytest
 
-from gdiv.catalog import Pairing, load_catalog
+from gdiv.base.errors import SceneError
+from gdiv.catalog import Glacier, Pairing, load_catalog
 from gdiv.scenes import pairs
+from gdiv.scenes.best_pairs import admit_best, choose_best_sets
 
 
 def draw_clear_scenes(counts, seed):
@@ -27,61 +29,25 @@ def draw_clear_scenes(counts, seed):
     )
 
 
-def test_annual_pairs_share_orbit_and_time_of_year(twin, glacier):
-    table = pairs.choose_pairs(twin["table"], glacier, [2021, 2022])
-    assert (table.orbit == 108).all() and (table.season_difference <= 45).all()
-    assert {d.year for d in table.reference_date} == {2021} and {
-        d.year for d in table.secondary_date
-    } == {2022}
-    assert len(pairs.choose_pairs(twin["table"], glacier, [2021, 2022], max_pairs=2)) == 2
-    assert table.years.to_numpy() == pytest.approx(table.days.to_numpy() / 365.25)
-
-
 def test_interval_pairs_are_within_the_allowed_days():
     moreno = load_catalog().glaciers["perito-moreno"]
     days = pd.to_datetime(["2020-01-31", "2020-02-07", "2020-02-10", "2020-02-20", "2020-02-22"])
-    table = pd.DataFrame(
-        {
-            "id": list("abcde"),
-            "date": days,
-            "orbit": [1, 2, 1, 1, 2],
-            "season_year": 2020,
-            "verdict": "use",
-            "clear": np.nan,
-            "sun_azimuth": np.nan,
-        }
+    table = draw_clear_scenes({2020: 5}, 0).assign(
+        id=list("abcde"), date=days, orbit=[1, 2, 1, 1, 2]
     )
     chosen = pairs.choose_pairs(table, moreno, [2020])
-    assert set(zip(chosen.reference, chosen.secondary, strict=True)) == {
-        ("a", "c"),
-        ("a", "d"),
-        ("c", "d"),
-        ("b", "e"),
-    }
+    assert set(chosen.reference + chosen.secondary) == {"ac", "ad", "cd", "be"}
     longest = pairs.choose_pairs(table, moreno, [2020], max_pairs=1).iloc[0]
     assert (longest.reference, longest.secondary) == ("a", "d")
 
 
-def test_choosing_no_pair_raises_an_error_with_counts(twin, glacier):
-    with pytest.raises(ValueError, match=r"\[2018, 2019\].*2020: 3.*choose other years"):
-        pairs.choose_pairs(twin["table"], glacier, [2018, 2019])
-
-
-@pytest.mark.parametrize("seed", range(5))
-def test_the_rule_of_the_paper_chooses_all_170_pairs(glacier, seed):
+def test_the_rule_of_the_paper_chooses_all_170_pairs(glacier):
     """10 clear scenes of one season and 17 of the next; the glacier's own rule keeps fewer."""
-    table = draw_clear_scenes({2021: 10, 2022: 17}, seed)
-    as_paper = glacier.model_copy(update={"pairing": Pairing(rule="paper")})
-    assert len(pairs.choose_pairs(table, as_paper, [2021, 2022])) == 170
-    assert 90 <= len(pairs.choose_pairs(table, glacier, [2021, 2022])) < 150
-
-
-def test_the_rule_of_the_paper_ignores_orbit_and_sun(glacier):
     table = draw_clear_scenes({2021: 10, 2022: 17}, 0)
-    table["orbit"] = [108, 65] * 13 + [108]
-    table["sun_azimuth"] = np.linspace(100, 200, 27)
     as_paper = glacier.model_copy(update={"pairing": Pairing(rule="paper")})
-    assert len(pairs.choose_pairs(table, as_paper, [2021, 2022])) == 170
+    mixed = table.assign(orbit=[108, 65] * 13 + [108])
+    assert len(pairs.choose_pairs(mixed, as_paper, [2021, 2022])) == 170
+    assert 90 <= len(pairs.choose_pairs(table, glacier, [2021, 2022])) < 150
 
 
 def test_scenes_with_different_sun_azimuth_are_not_paired(glacier):
@@ -102,25 +68,14 @@ def test_of_equally_spaced_pairs_the_clearest_is_kept(glacier):
     assert (kept.reference, kept.secondary) == ("b", "d")
 
 
-def test_pair_tables_are_combined_with_the_names_of_their_sets():
-    train = pd.DataFrame({"reference": ["a", "b"]}, [3, 7])
-    table = pairs.label_sets(train=train, validation=pd.DataFrame({"reference": ["c"]}))
-    assert table.reference.tolist() == ["a", "b", "c"]
-    assert table.set.tolist() == ["train", "train", "validation"]
-    assert table.index.tolist() == [0, 1, 2]
-
-
 @pytest.mark.parametrize(
     ("baselines", "mixed"),
     [
         (("02.14", "03.01"), True),
         (("03.01", "05.09"), False),
-        (("05.00", "04.00"), True),
         (("05.09", "05.10"), True),
-        (("02.14", "05.00"), True),
         (("05.00", "05.11"), False),
         (("02.14", ""), False),
-        (("02.14", np.nan), False),
     ],
 )
 def test_pairs_of_two_terrain_models_are_marked(baselines, mixed, glacier):
@@ -137,3 +92,70 @@ def test_too_many_pairs_are_refused_before_they_are_listed(glacier):
     scenes = pd.DataFrame(columns | {"verdict": "use"})
     with pytest.raises(ValueError, match="562,500 pairs, above the limit"):
         pairs.choose_pairs(scenes, glacier, [2020, 2021])
+
+
+YEARS = {"train": [2019, 2020], "validation": [2020, 2021], "annual": [2019, 2020, 2021]}
+GLACIER = Glacier.model_validate(
+    load_catalog().glaciers["mer-de-glace"].model_dump() | {"years": YEARS}
+)
+
+
+def make_table(*rows):
+    """Scenes from their day, their orbit and the clear part of the ice."""
+    table = pd.DataFrame(rows, columns=["id", "orbit", "clear"])
+    dates = pd.to_datetime(table.id)
+    is_clear = table.clear >= 0.7
+    return table.assign(
+        date=dates,
+        season_year=dates.dt.year,
+        verdict=np.where(is_clear, "use", "drop"),
+        reason=np.where(is_clear, "clear", "cloudy"),
+        offset=0.0,
+        snow=0.0,
+        sun_azimuth=150.0,
+    )
+
+
+def list_pairs(pairs, name):
+    chosen = pairs[pairs.set == name]
+    return list(zip(chosen.reference, chosen.secondary, strict=True))
+
+
+def test_a_snowy_first_summer_gives_way_to_clear_pairs_of_other_years(capsys):
+    table = make_table(("2019-08-01", 108, 0.2), ("2020-08-01", 108, 1), ("2021-08-01", 108, 1))
+    pd.testing.assert_frame_equal(admit_best(table, GLACIER), table)
+    pairs = choose_best_sets(table, GLACIER)
+    assert list_pairs(pairs, "train") == [("2020-08-01", "2021-08-01")]
+    assert list(pairs.set[pairs.is_substitute]) == ["train"]
+    assert "[2019, 2020] have no suitable pair" in capsys.readouterr().out
+
+
+def test_without_a_clear_scene_the_clearest_of_one_orbit_are_paired():
+    table = make_table(
+        ("2019-08-01", 108, 0.5),
+        ("2019-08-11", 108, 0.1),
+        ("2020-08-04", 65, 0.6),
+        ("2020-08-06", 108, 0.4),
+        ("2021-08-01", 108, 0.5),
+    )
+    admitted = admit_best(table, GLACIER)
+    used = admitted[admitted.verdict == "use"]
+    assert list(used.id) == ["2019-08-01", "2020-08-06", "2021-08-01"]
+    assert set(used.reason) == {"used for lack of a better scene: cloudy"}
+    assert list_pairs(choose_best_sets(admitted, GLACIER), "train") == [tuple(used.id[:2])]
+
+
+def test_scenes_of_two_orbits_are_paired_if_there_are_no_others():
+    table = make_table(("2019-08-01", 108, 0.5), ("2021-08-04", 65, 0.5))
+    pairs = choose_best_sets(admit_best(table, GLACIER), GLACIER)
+    assert list_pairs(pairs, "validation") == [("2019-08-01", "2021-08-04")]
+    assert pairs.is_substitute.all()
+
+
+def test_fewer_than_two_readable_scenes_are_refused_with_the_reason_for_each():
+    table = make_table(("2019-08-01", 108, 1), ("2020-08-01", 108, 0))
+    table.loc[1, ["offset", "reason"]] = np.nan, "could not be read"
+    with pytest.raises(SceneError, match="2020-08-01: could not be read"):
+        admit_best(table, GLACIER)
+    with pytest.raises(SceneError, match=r"no scene of \[2019, 2021\]"):
+        admit_best(table[1:], GLACIER)

@@ -1,14 +1,13 @@
-"""All ways to a cube follow the same rules, and give the same velocity."""
+"""Scenes get their tracks, their versions, their clouds and their elevation models by one rule."""
 
 import numpy as np
 import pandas as pd
 import pytest
-import rasterio
 import xarray as xr
-from small_world import write_scenes
+from scipy import ndimage
 from two_layers import make_cube
 
-import gdiv
+from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.scenes.passes import complete_orbits
 
@@ -58,36 +57,46 @@ def test_an_older_version_of_a_scene_does_not_fill_the_gaps_of_the_newest():
     assert len(images) == 9 and images[0, :40].isnull().all()
 
 
-@pytest.mark.slow
-def test_the_way_in_does_not_change_the_velocity(small_world, tmp_path):
-    dates = [
-        f"{year}-0{month}-0{year % 10 + month - 5}"
-        for year in (2020, 2021, 2022)
-        for month in (6, 7, 8)
-    ]
-    small_world.items += write_scenes(small_world.folder, "16-00001", dates)
-    archive = gdiv.open_glacier("Zongo", (2020, 2022), fetch=True)
-    (folder := tmp_path / "own").mkdir()
-    for item in small_world.items:
-        for band, asset in item["assets"].items():
-            orbit = item["properties"]["sat:relative_orbit"]
-            path = folder / f"{item['id'][-8:]}T120000_R{orbit:03}_{band}.tif"
-            path.write_bytes((small_world.folder / asset["href"]).read_bytes())
-            with rasterio.open(path, "r+") as file:
-                file.scales, file.offsets = [1e-4], [-0.1]
-                file.update_tags(SYNTHETIC="true")
-    files = gdiv.open_stack(folder, outline=gdiv.find_glacier("Zongo").outline).drop_vars(
-        "map_scale"
-    )
-    twice = archive.isel(scene=[8, 3, *range(9)]).drop_vars("scene").load()
-    expected = gdiv.velocity_from_stack(archive).vx
-    assert expected.where(archive.glacier).median() == pytest.approx(40, abs=4)
-    for cube in (files.assign(stable=archive.stable), twice):
-        np.testing.assert_allclose(gdiv.velocity_from_stack(cube).vx, expected, atol=0.05)
-
-
 def test_no_orbit_is_inferred_while_three_satellites_fly():
     dates = pd.date_range("2024-07-01", periods=8, freq="5D")
     times = dates.union(dates + pd.Timedelta(days=365))
     orbits = complete_orbits(pd.DataFrame({"time": times, "orbit": 0, "resolution": 10.0})).orbit
     assert orbits[:8].all() and not orbits[8:].any()
+
+
+TEXTURE = fractal_texture(192, 1.2, seed=1)
+ROWS, COLUMNS = np.indices(TEXTURE.shape)
+
+
+def count_models(baselines, distortion=0.0, has_ground=True):
+    relief = 0.4 + distortion * np.sin(ROWS / 25)
+    other = ndimage.map_coordinates(TEXTURE, [ROWS, COLUMNS + relief], mode="reflect")
+    axes = {"y": 5.09e6 - 10 * ROWS[:, 0], "x": 5e5 + 10 * COLUMNS[0]}
+    axes |= {"time": pd.to_datetime(["2023-08-01", "2024-08-02"]), "baseline": ("time", baselines)}
+    layers = {"reflectance": (("time", "y", "x"), 9 + np.stack([TEXTURE, other]))}
+    layers |= {"glacier": (("y", "x"), ROWS < 20), "stable": (("y", "x"), (ROWS > 30) & has_ground)}
+    return len(set(standardise_cube(xr.Dataset(layers, axes, {"crs": 32632})).terrain.values))
+
+
+@pytest.mark.slow
+def test_the_ground_decides_between_later_baselines():
+    assert count_models([5.09, 5.11]) == 1
+    assert count_models([5.09, 5.11], distortion=1.0) == 2
+    assert count_models([5.09, 5.11], distortion=1.0, has_ground=False) == 1
+    assert count_models([2.14, 5.11]) == 2, "the documented change needs no evidence"
+
+
+@pytest.mark.slow
+def test_a_gap_in_the_cloud_does_not_prove_one_model(monkeypatch):
+    spreads = iter([0.1, 0.4, 0.5])
+    monkeypatch.setattr(
+        "gdiv.scenes.passes.measure_shift", lambda *_: {"shift_spread": next(spreads)}
+    )
+    images = np.tile(9 + TEXTURE, (6, 1, 1))
+    images[0, 60:] = np.nan
+    days = [f"{year}-08-{day}" for year in (2023, 2024) for day in ("01", "11", "21")]
+    axes = {"y": 5.09e6 - 10 * ROWS[:, 0], "x": 5e5 + 10 * COLUMNS[0], "time": pd.to_datetime(days)}
+    axes["baseline"] = "time", np.repeat([5.09, 5.11], 3)
+    layers = {"reflectance": (("time", "y", "x"), images)}
+    layers |= {"glacier": (("y", "x"), ROWS < 20), "stable": (("y", "x"), ROWS > 30)}
+    assert len(set(standardise_cube(xr.Dataset(layers, axes, {"crs": 32632})).terrain.values)) == 2

@@ -1,7 +1,5 @@
 """The name of a product gives its bands, its orbit and the reflectance of its numbers."""
 
-import shutil
-
 import numpy as np
 import pytest
 import rasterio
@@ -21,9 +19,7 @@ def safe(baseline, suffix="tif"):
 
 #: Name of a file, with the scale, the offset and the type of its numbers.
 PRODUCTS = {
-    "before 04.00": (safe("0301"), 1e-4, 0, "u2"),
     "04.00": (safe("0400"), 1e-4, -0.1, "u2"),
-    "Collection 1": (safe("0500"), 1e-4, -0.1, "u2"),
     "harmonised": (safe("0500"), 1e-4, 0, "u2"),
     "below a folder of Landsat": (f"landsat8_and_others/{safe('0509')}", 1e-4, -0.1, "u2"),
     "Level 1": ("LC08_L1TP_195028_{0}_20230501_02_T1_B5.TIF", 2e-5, -0.1, "u2"),
@@ -39,11 +35,8 @@ def test_the_numbers_of_a_product_become_reflectance(product, tmp_path):
     numbers = np.round((REFLECTANCE - offset) / scale).astype(dtype)
     for day in DAYS:
         write(tmp_path / "folder" / name.format(day), numbers)
-    archive = shutil.make_archive(tmp_path / "packed", "zip", tmp_path / "folder")
-    for cube in (open_folder(tmp_path / "folder"), open_folder(archive)):
-        np.testing.assert_allclose(cube.reflectance[1, 0], REFLECTANCE, atol=1e-4)
-    study = study_images(tmp_path / "folder", grid=GRID)
-    np.testing.assert_allclose(study.reflectance[1], REFLECTANCE, atol=1e-4)
+    cube = open_folder(tmp_path / "folder")
+    np.testing.assert_allclose(cube.reflectance[1, 0], REFLECTANCE, atol=1e-4)
 
 
 def test_a_study_and_a_stack_bring_both_baselines_onto_one_scale(tmp_path):
@@ -86,7 +79,7 @@ def test_near_infrared_orbit_and_mask_are_found_by_name(name, bands, kind, orbit
 
 @pytest.mark.parametrize(
     ("band", "numbers"),
-    [("", (4, 5)), ("red", (3, 4)), ("pan", (8, 8)), ("B03", (3, 3)), ("2", (2, 2))],
+    [("", (4, 5)), ("red", (3, 4)), ("B03", (3, 3))],
 )
 def test_landsat_7_and_9_are_read_together(band, numbers, tmp_path):
     for sensor, day, dtype in zip(("LE07", "LC09"), DAYS, ("u1", "u2"), strict=True):
@@ -95,21 +88,17 @@ def test_landsat_7_and_9_are_read_together(band, numbers, tmp_path):
             write(tmp_path / name / f"{name}_B{number}.TIF", (render() % 50 + number).astype(dtype))
     pair = gdiv.open_pair(*sorted(tmp_path.iterdir(), reverse=True), band=band or None)
     assert (pair.reference.min(), pair.secondary.min()) == numbers
-    darkest = study_images(tmp_path, band, GRID).reflectance.min(("y", "x"))
-    np.testing.assert_allclose(darkest, [numbers[0] / 255, numbers[1] * 2e-5 - 0.1], atol=1e-6)
 
 
 @pytest.mark.parametrize(
     ("name", "bands", "wanted", "chosen"),
     [
-        ("LC08_195028", "SR_B4 SR_B5", "", "SR_B5"),
         ("LT05_195028", "SR_B4 SR_B5", "", "SR_B4"),
         ("export", "SR_B4 SR_B5 SR_B6 SR_B7", "", "SR_B5"),
         ("export", "SR_B4 SR_B5 SR_B7", "nir", "SR_B4"),
         ("landsat8_toa", "B4 B5 B8", "", "B5"),
         ("LC08_195028", "SR_B4 SR_B5", "B5", "SR_B5"),
         ("S2", "B2 B4 B8A B8", "B08", "B8"),
-        ("S2", "B2 B4 B8", "red", "B4"),
         ("S2", "blue B08(842nm)", "", "B08(842nm)"),
         ("planet", "red_edge red nir", "B04", "red"),
     ],

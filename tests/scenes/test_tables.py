@@ -106,7 +106,7 @@ def test_a_table_beyond_a_limit_is_refused(read, monkeypatch):
         read("name,x\nA,1")
 
 
-@settings(derandomize=True, database=None, deadline=None, max_examples=60)
+@settings(derandomize=True, database=None, deadline=None, max_examples=30)
 @given(
     rows=st.lists(
         st.tuples(

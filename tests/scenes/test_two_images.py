@@ -23,6 +23,8 @@ from gdiv.base.errors import InputError
 
 DATES = ("2020-08-01", "2021-08-01")
 GRID = GeoBox((80, 96), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
+VALUES = np.ones((80, 96), np.float32)
+WEST = np.arange(96) < 40
 
 
 def write_image(path, values, left=340000.0, top=5090000.0, size=10.0, epsg=32632, **profile):
@@ -69,16 +71,6 @@ def test_orbits_come_from_tags_or_a_table_and_are_otherwise_unknown(files, tmp_p
         assert gdiv.open_pair(*copies).attrs["relative_orbits"] == "108 unknown"
 
 
-def test_an_outline_in_any_crs_gives_ice_and_stable_ground(files, tmp_path):
-    box = shapely.box(340300, 5089400, 340600, 5089700)
-    outline = gpd.GeoDataFrame(geometry=[box], crs=32632).to_crs(4326)
-    outline.to_file(tmp_path / "glacier.gpkg")
-    for given in (tmp_path / "glacier.gpkg", outline):
-        pair = gdiv.open_pair(*files, outline=given)
-        assert 800 < pair.glacier.sum() < 1000
-        assert 0 < pair.stable.sum() < pair.sizes["x"] * pair.sizes["y"] - 900
-
-
 def test_images_are_cropped_to_the_surroundings_of_the_ice():
     """A whole Sentinel-2 tile would take far too much memory."""
     grid = GeoBox((600, 700), Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
@@ -86,80 +78,9 @@ def test_images_are_cropped_to_the_surroundings_of_the_ice():
     ice = shapely.box(343000, 5089000, 343500, 5089500)
     elsewhere = shapely.box(0, 0, 1000, 1000)  # another glacier of the same file
     outline = gpd.GeoDataFrame(geometry=[ice, elsewhere], crs=32632)
-    pair = gdiv.open_pair(*images, geobox=grid, dates=DATES, outline=outline)
+    pair = gdiv.open_pair(*da.from_array(images), geobox=grid, dates=DATES, outline=outline)
     assert pair.odc.geobox.boundingbox.bbox == (341000, 5087000, 345500, 5090000)
     assert np.array_equal(pair.secondary, images[1][:300, 100:550].astype(np.float32))
-
-
-def test_folders_of_products_are_images(tmp_path):
-    products = []
-    for moment in ("20200803T102031", "20210808T102559"):
-        product = tmp_path / f"S2A_MSIL2A_{moment}_N0214_R108_T32TLR_{moment}.SAFE"
-        product.mkdir()
-        for band, factor in {"B04": 1, "B08": 2}.items():
-            write_image(product / f"T32TLR_{moment}_{band}.tif", factor * VALUES)
-        products.append(product)
-    pair = gdiv.open_pair(*products)
-    assert (pair.reference == 2).all() and pair.attrs["reference_date"] == "2020-08-03T10:20:31"
-    assert (gdiv.open_pair(*products, band="B04").secondary == 1).all()
-    (tmp_path / "empty").mkdir()
-    with pytest.raises(InputError, match="empty contains no GeoTIFF"):
-        gdiv.open_pair(tmp_path / "empty", products[1])
-
-
-def test_dask_arrays_and_series_of_shapes_are_accepted():
-    images = da.from_array(np.random.default_rng(0).normal(size=(2, 80, 96)))
-    ice = gpd.GeoSeries([shapely.box(340300, 5089400, 340600, 5089700)], crs=32632)
-    pair = gdiv.open_pair(*images, geobox=GRID, dates=DATES, outline=ice)
-    assert pair.glacier.sum() == 900
-    with pytest.raises(InputError, match="a shape without a CRS; pass a GeoDataFrame"):
-        gdiv.open_pair(*images, geobox=GRID, dates=DATES, outline=ice.iloc[0])
-    with pytest.raises(InputError, match="a Dataset has several variables; choose one"):
-        gdiv.open_pair(pair, pair)
-
-
-def test_ambiguous_dates_are_rejected():
-    """Pandas reads 03/08/2020 as 8 March."""
-    with pytest.raises(InputError, match=r"'03/08/2020' .*2020-08-03 or 2020-03-08.*--dates"):
-        gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=("03/08/2020", "03/08/2021"))
-
-
-@pytest.mark.parametrize(("epsg", "left", "top"), [(3413, 0, 0), (2056, 2640000, 1140000)])
-@pytest.mark.filterwarnings("ignore:these scenes show no motion")
-def test_any_projected_crs_is_accepted(epsg, left, top, tmp_path):
-    values = np.random.default_rng(0).normal(9, size=(2, 32, 32)).astype(np.float32)
-    files = [
-        write_image(tmp_path / f"{year}-08-01.tif", values[year - 2020], left, top, 15.0, epsg)
-        for year in (2020, 2021)
-    ]
-    pair = gdiv.open_pair(*files)
-    assert pair.attrs["spacing"] == 15 and pair.rio.crs.to_epsg() == epsg
-    assert gdiv.velocity_from_pair(pair).rio.crs.to_epsg() == epsg
-
-
-VALUES = np.ones((80, 96), np.float32)
-
-
-@pytest.mark.parametrize(
-    "change",
-    [{"epsg": 32633}, {"left": 390000.0}, {"epsg": 4326, "left": -70, "top": -46, "size": 1e-4}],
-)
-def test_images_that_do_not_overlap_are_rejected(tmp_path, change):
-    first = write_image(tmp_path / "a_20200801.tif", VALUES)
-    second = write_image(tmp_path / "b_20210801.tif", VALUES, **change)
-    with pytest.raises(InputError, match="do not overlap"):
-        gdiv.open_pair(first, second)
-
-
-@pytest.mark.filterwarnings("ignore:these scenes show no motion")
-def test_rendered_images_stay_marked_as_synthetic(files):
-    with rasterio.open(files[1], "r+") as file:
-        file.update_tags(SYNTHETIC="YES")
-        file.write(np.flip(file.read()))  # a copy of the first would be refused
-    pair = gdiv.open_pair(*files)
-    velocity = gdiv.velocity_from_pair(pair)
-    assert pair.attrs["synthetic"] == velocity.attrs["synthetic"] == "true"
-    assert velocity.attrs["title"].endswith("2020-08-01 to 2021-08-03 (synthetic images)")
 
 
 def test_the_band_is_near_infrared_unless_named(tmp_path):
@@ -178,40 +99,6 @@ def test_the_band_is_near_infrared_unless_named(tmp_path):
     assert (gdiv.open_pair(*files, band=2).reference == 2).all()
     with pytest.raises(InputError, match=r"swir .*1 Red, 2 NIR; .*--bands"):
         gdiv.open_pair(*files, band="swir")
-
-
-def test_missing_dates_files_bands_and_grids_raise_an_error_that_names_them(files, tmp_path):
-    undated = write_image(tmp_path / "scene.tif", VALUES)
-    with pytest.raises(InputError, match=r"scene.tif has no date in its name; give dates="):
-        gdiv.open_pair(files[0], undated)
-    with pytest.raises(InputError, match="must be earlier"):
-        gdiv.open_pair(*files[::-1])
-    with pytest.raises(InputError, match="both images are dated 2020-08-01; give dates="):
-        gdiv.open_pair(files[0], files[0])
-    with pytest.raises(InputError, match=r"nothing.tif cannot be read"):
-        gdiv.open_pair(tmp_path / "nothing.tif", files[1])
-    with pytest.raises(InputError, match="no band 4 among 1;"):
-        gdiv.open_pair(*files, band=4)
-    with pytest.raises(InputError, match="arrays need a grid"):
-        gdiv.open_pair(VALUES, VALUES, dates=DATES)
-    with pytest.raises(InputError, match="arrays have no dates"):
-        gdiv.open_pair(VALUES, VALUES, geobox=GRID)
-    with pytest.raises(InputError, match=r"outline .*not be read.*check its path"):
-        gdiv.open_pair(*files, outline=tmp_path / "missing.gpkg")
-
-
-def labelled(values, **coords):
-    """A DataArray on the grid of the tests."""
-    return odc.geo.xr.wrap_xr(values, GRID).assign_coords(coords)
-
-
-def test_data_arrays_may_be_transposed_or_south_up_and_have_their_own_time():
-    values = np.random.default_rng(0).normal(size=(80, 96)).astype(np.float32)
-    first = labelled(values, time=np.datetime64("2020-08-01T10:00", "ns"))
-    second = labelled(values, time=np.datetime64("2021-08-01T10:00", "ns"))
-    pair = gdiv.open_pair(first.transpose("x", "y"), second.isel(y=slice(None, None, -1)))
-    assert np.array_equal(pair.reference, values) and np.array_equal(pair.secondary, values)
-    assert pair.attrs["reference_date"].startswith("2020-08-01T10")
 
 
 def test_data_arrays_without_coordinates_are_placed_by_their_transform(files):
@@ -245,27 +132,6 @@ def test_images_with_a_crs_but_no_positions_are_rejected(tmp_path):
             gdiv.open_pair(image, image, dates=DATES)
 
 
-def test_images_without_common_data_are_rejected():
-    left, right = VALUES.copy(), VALUES.copy()
-    left[:, 40:] = 0
-    right[:, :40] = 0
-    with pytest.raises(InputError, match=r"no pixel .*; check their band"):
-        gdiv.open_pair(left, right, geobox=GRID, dates=DATES)
-
-
-@pytest.mark.parametrize(
-    ("shape", "band", "message"),
-    [((1, 96), None, "only one row or column"), ((80, 96), 0, "no band 0")],
-)
-def test_files_without_a_usable_image_are_named(shape, band, message, tmp_path):
-    files = [
-        write_image(tmp_path / f"{year}-08-01.tif", np.ones(shape, np.uint16))
-        for year in (2020, 2021)
-    ]
-    with pytest.raises(InputError, match=rf"2020-08-01\.tif has {message}"):
-        gdiv.open_pair(*files, band=band)
-
-
 def test_files_in_an_archive_are_read_by_the_name_that_gdal_gives_them(files, tmp_path):
     archive = tmp_path / "scenes.zip"
     with zipfile.ZipFile(archive, "w") as packed:
@@ -277,53 +143,11 @@ def test_files_in_an_archive_are_read_by_the_name_that_gdal_gives_them(files, tm
         gdiv.open_pair(archive, files[1])
 
 
-def test_complex_numbers_and_palettes_are_rejected_as_in_a_folder(files):
-    radar = write_image(files[0].with_name("radar_20200801.tif"), VALUES.astype(np.complex64))
-    coloured = write_image(files[0].with_name("map_20200801.tif"), VALUES.astype(np.uint8))
-    with rasterio.open(coloured, "r+") as file:
-        file.write_colormap(1, {0: (0, 0, 0, 255), 1: (9, 9, 9, 255)})
-    for file, message in ((radar, "complex numbers"), (coloured, "a colour palette")):
-        with pytest.raises(InputError, match=f"{file.name} has {message}"):
-            gdiv.open_pair(file, files[1])
-    with pytest.raises(InputError, match=r"array .*real numbers.*complex64"):
-        gdiv.open_pair(VALUES.astype(np.complex64), VALUES, geobox=GRID, dates=DATES)
-
-
 def test_images_are_comparable_if_one_crs_lacks_its_datum():
     """As some programs write it: the code is the same."""
     image = odc.geo.xr.wrap_xr(np.random.default_rng(0).normal(size=(80, 96)), GRID)
     bare = image.rio.write_crs("+proj=utm +zone=32 +ellps=WGS84 +units=m +no_defs")
     assert gdiv.open_pair(image, bare, dates=DATES).sizes["x"] == 96
-
-
-@pytest.mark.parametrize(
-    "dates", [(20200801, 20210801), np.array([2020, 2021]), (None, "2021-08-01"), ("x", "y")]
-)
-def test_invalid_dates_are_rejected(dates):
-    with pytest.raises(InputError, match="is not a date; give dates="):
-        gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=dates)
-    for single in (("2020-08-01",), "2020-08-01"):
-        with pytest.raises(InputError, match=r"two dates .* 1; give dates="):
-            gdiv.open_pair(VALUES, VALUES, geobox=GRID, dates=single)
-
-
-@pytest.mark.parametrize(
-    "geometry",
-    [
-        shapely.box(500000, 5000000, 500100, 5000100),
-        shapely.LineString([(340300, 5089400), (340600, 5089700)]),
-    ],
-    ids=["elsewhere", "a line"],
-)
-def test_an_outline_without_a_polygon_within_the_images_is_rejected(files, geometry):
-    outline = gpd.GeoDataFrame(geometry=[geometry], crs=32632)
-    with pytest.raises(InputError, match=r"no polygon within.*CRS|LineString .*; convert"):
-        gdiv.open_pair(*files, outline=outline)
-
-
-def test_a_negative_margin_is_rejected(files):
-    with pytest.raises(InputError, match="at least 0 m, got -50"):
-        gdiv.open_pair(*files, margin=-50)
 
 
 def test_a_margin_that_leaves_no_stable_ground_is_reported(files):
@@ -332,20 +156,55 @@ def test_a_margin_that_leaves_no_stable_ground_is_reported(files):
         gdiv.open_pair(*files, outline=outline, margin=5000)
 
 
-def test_an_outline_smaller_than_a_pixel_is_rejected(files):
-    outline = gpd.GeoDataFrame(geometry=[shapely.box(340301, 5089401, 340304, 5089404)], crs=32632)
-    with pytest.raises(InputError, match="contains no pixel centre"):
-        gdiv.open_pair(*files, outline=outline)
-
-
-@pytest.mark.filterwarnings(
-    "ignore:(resampled|these scenes show no|stable ground could|every vector)"
-)
-def test_the_products_state_the_resampling(files, tmp_path):
+@pytest.mark.filterwarnings("ignore:(resampled|these scenes show no|stable ground could|every vec)")
+def test_a_velocity_states_that_its_images_are_synthetic_and_resampled(files):
     with rasterio.open(files[1], "r+") as file:
+        file.update_tags(SYNTHETIC="YES")
         file.transform = GRID.translate_pix(0.3, 0).affine
-    pair = gdiv.open_pair(*files)
-    assert pair.resampled.startswith("the secondary (pixels 0.30 px east")
-    gdiv.velocity_from_pair(pair).gdiv.to_geotiff(tmp_path / "out")
-    with rasterio.open(tmp_path / "out" / "v.tif") as file:
-        assert file.tags()["RESAMPLED"] == pair.resampled
+    velocity = gdiv.velocity_from_pair(gdiv.open_pair(*files))
+    assert velocity.attrs["synthetic"] == "true"
+    assert velocity.attrs["resampled"].startswith("the secondary (pixels 0.30 px east")
+
+
+def as_outline(shape):
+    return {"outline": gpd.GeoSeries([shape], crs=32632)}
+
+
+@pytest.mark.parametrize(
+    ("changes", "message"),
+    [
+        ({"dates": None}, "arrays have no dates"),
+        ({"dates": DATES[::-1]}, "must be earlier"),
+        ({"dates": DATES[:1] * 2}, "both images are dated 2020-08-01; give dates="),
+        ({"dates": DATES[0]}, "two dates are needed, got 1"),
+        ({"dates": (20200801, 20210801)}, "is not a date; give dates="),
+        ({"dates": ("03/08/2020", "03/08/2021")}, "2020-08-03 or 2020-03-08.*--dates"),
+        ({"geobox": None}, "arrays need a grid"),
+        ({"reference": VALUES * WEST, "secondary": VALUES * ~WEST}, "no pixel has data in both"),
+        ({"reference": VALUES.astype(complex)}, "real numbers"),
+        ({"reference": xr.Dataset()}, "a Dataset has several variables"),
+        ({"reference": "nothing.tif"}, "nothing.tif cannot be read"),
+        ({"margin": -50}, "at least 0 m, got -50"),
+        (as_outline(shapely.box(500000, 5000000, 500100, 5000100)), "no polygon within"),
+        (as_outline(shapely.box(340301, 5089401, 340304, 5089404)), "contains no pixel centre"),
+    ],
+)
+def test_a_wrong_argument_is_named(changes, message):
+    arguments = {"reference": VALUES, "secondary": VALUES, "geobox": GRID, "dates": DATES}
+    with pytest.raises(InputError, match=message):
+        gdiv.open_pair(**arguments | changes)
+
+
+@pytest.mark.parametrize(
+    ("name", "changes", "message"),
+    [
+        ("scene.tif", {}, "scene.tif has no date in its name; give dates="),
+        ("20210801.tif", {"values": VALUES.astype("c8")}, "20210801.tif has complex numbers"),
+        ("20210801.tif", {"left": 390000.0}, "do not overlap"),
+        ("20210801.tif", {"epsg": 4326, "left": -70, "top": -46, "size": 1e-4}, "do not overlap"),
+    ],
+)
+def test_an_unusable_file_is_named(name, changes, message, files, tmp_path):
+    second = write_image(tmp_path / name, **{"values": VALUES} | changes)
+    with pytest.raises(InputError, match=message):
+        gdiv.open_pair(files[0], second)

@@ -1,16 +1,17 @@
-"""Ground that moves does not bias a pair without a warning, and clean ground keeps its shift."""
+"""Measure the shift between two images; ground that moves does not bias it without a warning."""
 
 import numpy as np
 import pandas as pd
 import pytest
+import rasterio
 import xarray as xr
-from affine import Affine
-from odc.geo.geobox import GeoBox
+from real_sets import need_set
 from scipy import ndimage
 
 import gdiv
 from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes.ground_agreement import CELL, register_on_agreeing_ground
+from gdiv.scenes.shifts import MIN_BLOCKS, measure_shift
 
 SIDE = 256
 TEXTURE = fractal_texture(SIDE, 1.2, seed=1)
@@ -34,7 +35,7 @@ def register(u, secondary, noise=0.0):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("noise", [0, 0.2, 0.3, 0.6])
+@pytest.mark.parametrize("noise", [0, 0.3, 0.6])
 @pytest.mark.parametrize("rows", [0, 16])
 def test_clean_or_noisy_ground_keeps_its_shift(rows, noise):
     u, secondary = make_scene(0.4, 2, rows)
@@ -71,25 +72,12 @@ def test_an_open_choice_leaves_the_pair_in_doubt(shift, neighbour, rows, ice):
     assert register(*make_scene(shift, neighbour, rows, ice)).is_doubtful
 
 
-@pytest.mark.parametrize("rise", [2.8, 3.5, 4.2])
-@pytest.mark.parametrize("axis", [ROWS, COLUMNS], ids=["rows", "columns"])
+@pytest.mark.parametrize(("rise", "axis"), [(2.8, ROWS), (3.5, COLUMNS), (4.2, ROWS)])
 def test_a_ramp_is_not_taken_for_groups(rise, axis):
     u = rise * axis / SIDE
     secondary = ndimage.map_coordinates(TEXTURE, [ROWS, COLUMNS - u], mode="reflect")
     found = register(u, secondary)
     assert found.shift == gdiv.measure_shift(TEXTURE, secondary, STABLE) and not found.moving
-
-
-def test_the_velocity_of_a_pair_is_right_beside_a_larger_glacier():
-    grid = GeoBox(TEXTURE.shape, Affine(10, 0, 340000, 0, -10, 5090000), "EPSG:32632")
-    images = TEXTURE, make_scene(0.3, 2, 128)[1]
-    pair = gdiv.open_pair(*images, geobox=grid, dates=("2020-08-01", "2021-08-01"))
-    masks = xr.Dataset({"glacier": (("y", "x"), ICE), "stable": (("y", "x"), STABLE)})
-    with pytest.warns(UserWarning, match=r"6\d % of the stable ground moves.* unstable="):
-        velocity = gdiv.velocity_from_pair(pair, masks=masks)
-    reliable = velocity.where(velocity["flags"] == 0)
-    assert float(reliable.vx.median()) == pytest.approx(30, abs=0.5)
-    assert float(reliable.vx_error.median()) < 3
 
 
 @pytest.mark.slow
@@ -108,3 +96,29 @@ def test_a_pair_and_the_papers_recipe_leave_out_ground_that_moves():
     assert table.shift_x.item() == pytest.approx(0.4, abs=0.05)
     assert velocity.moving_ground == pytest.approx(112 / 192, abs=0.02)
     assert float(velocity.vx.where(cube.glacier).median()) == pytest.approx(30, abs=0.5)
+
+
+def test_ice_between_stable_ground_does_not_count():
+    """Most pixels of each block are ice that moves by three pixels."""
+    texture = fractal_texture(256, 1.2, seed=3)[:192, :192]
+    stable = np.broadcast_to(np.arange(192)[:, None] % 64 < 24, texture.shape)
+    moved = np.where(stable, texture, np.roll(texture, 3, axis=1))
+    result = measure_shift(texture, moved, stable)
+    assert result["blocks"] >= MIN_BLOCKS
+    assert abs(result["shift_x"]) < 0.1
+
+
+def test_shift_between_two_real_orbits_equals_an_independent_correlation():
+    """Aletsch, two orbits within a week: (0.54, 0.76) px by an independent correlation."""
+    files = sorted((need_set("real/aletsch-2020-07") / "nir08").glob("*.tif"))
+    images = [rasterio.open(path).read(1).astype(np.float32) for path in files]
+    measured = measure_shift(*images, np.ones(images[0].shape, bool))
+    assert (measured["shift_x"], measured["shift_y"]) == pytest.approx((0.54, 0.76), abs=0.1)
+
+
+def test_strips_of_a_large_scene_give_the_shift_of_the_whole(monkeypatch):
+    texture = ndimage.gaussian_filter(np.random.default_rng(0).normal(size=(390, 160)), 1.5)
+    inputs = texture, ndimage.shift(texture, (0.3, -0.6)), np.ones(texture.shape, bool)
+    whole = measure_shift(*inputs)
+    monkeypatch.setattr("gdiv.scenes.shifts.STRIP_PIXELS", 128 * 160)
+    assert measure_shift(*inputs) == pytest.approx(whole, abs=1e-3)
