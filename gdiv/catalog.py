@@ -4,13 +4,13 @@ The docstring of a field is its description in the JSON schema, which editors us
 check entries. ``python -m gdiv.catalog`` writes that schema.
 """
 
-import difflib
 import json
 import math
 import os
 import reprlib
 import warnings
 from datetime import date
+from difflib import get_close_matches
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
@@ -29,7 +29,6 @@ from pydantic import (
     ValidationError,
     model_validator,
 )
-from pydantic_core import ErrorDetails
 
 from gdiv.base.errors import FixableError
 from gdiv.base.files import read_text
@@ -54,6 +53,7 @@ Latitude = Annotated[float, Field(ge=-90, le=90, description="Latitude, degrees 
 Year = Annotated[int, Field(ge=1972, le=2100, description="Season year; Landsat began in 1972.")]
 Fraction = Annotated[float, Field(ge=0, le=1)]
 Url = Annotated[str, Field(pattern=r"^https?://")]
+Kind = Literal["glaciers", "sources", "profiles"]
 #: Key of a glacier, also used as the name of a folder.
 Key = Annotated[str, Field(pattern=r"^[\w][\w-]*$")]
 
@@ -377,10 +377,8 @@ class Glacier(Entry):
             crs = pyproj.CRS.from_user_input(self.crs)
         except pyproj.exceptions.CRSError as error:
             raise ValueError(f"{name} cannot be read: {error}") from None
-        units = {axis.unit_name for axis in crs.axis_info if axis.unit_conversion_factor != 1}
-        if not crs.is_projected or units:
-            stated = ", ".join(sorted(units))
-            raise ValueError(f"{name} is {crs.name}, in {stated}; a projection in metres is needed")
+        if not crs.is_projected or any(axis.unit_conversion_factor != 1 for axis in crs.axis_info):
+            raise ValueError(f"{name} is {crs.name}; a projection in metres is needed")
         longitude, latitude = self.centre
         if (area := crs.area_of_use) and not _is_near(area.bounds, longitude, latitude):
             raise ValueError(
@@ -397,12 +395,11 @@ class Glacier(Entry):
         rule, annual = self.pairing.rule, self.years.annual
         needed = 1 if rule == "interval" else 2
         for key, years in self.years.model_dump(exclude={"annual"}).items():
-            if len(years) != needed:
+            if len(years) != needed or years != sorted(set(years)):
                 raise ValueError(
-                    f"years.{key} needs {needed} season year(s) under the {rule} rule, got {years}"
+                    f"years.{key} needs {needed} season year(s) under the {rule} rule, which must "
+                    f"increase, got {years}"
                 )
-            if years != sorted(set(years)):
-                raise ValueError(f"years.{key} must increase, got {years}")
         if annual and (rule == "interval" or len(annual) < 2 or annual != sorted(set(annual))):
             raise ValueError(
                 f"years.annual needs two or more increasing season years and pairs between "
@@ -627,17 +624,17 @@ class Catalog(Entry):
         """Keys of the entries, which take several pages."""
         return [(name, list(getattr(self, name))) for name in ("glaciers", "sources", "profiles")]
 
-    def pick(self, kind: Literal["glaciers", "sources", "profiles"], name: str) -> Any:
+    def pick(self, kind: Kind, name: str) -> Any:
         """Select an entry by its key, or raise a `CatalogError` that lists the keys."""
-        entries = getattr(self, kind)
-        if name not in entries:
-            similar = difflib.get_close_matches(name, entries, n=1)
-            hint = f" Did you mean {similar[0]!r}?" if similar else ""
-            raise CatalogError(
-                f"no {kind.removesuffix('s')} {name!r} in the catalog; "
-                f"choose from: {', '.join(entries)}.{hint}"
-            )
-        return entries[name]
+        if name not in getattr(self, kind):
+            raise CatalogError(self.suggest(kind, name))
+        return getattr(self, kind)[name]
+
+    def suggest(self, kind: Kind, name: str) -> str:
+        """Say that a key is unknown, and list the known ones."""
+        keys = getattr(self, kind)
+        hint = "".join(f" Did you mean {key!r}?" for key in get_close_matches(name, keys, 1))
+        return f"no {kind[:-1]} {name!r} in the catalog; choose from: {', '.join(keys)}.{hint}"
 
 
 def load_catalog() -> Catalog:
@@ -673,10 +670,7 @@ def built_in_catalog() -> Catalog:
 def own_catalog() -> Path | None:
     """Return the absolute path of the user's own catalog; None unless ``GDIV_CATALOG`` is set."""
     name = os.environ.get(OWN_CATALOG)
-    try:
-        return Path(name).expanduser().resolve() if name else None
-    except RuntimeError as error:
-        raise CatalogError(f"the catalog {name} cannot be found: {error}") from None
+    return Path(expand_home(name)).resolve() if name else None
 
 
 def services_of(glacier: str, source: Source) -> Services:
@@ -703,9 +697,14 @@ def read_stored_chain(text: str) -> Chain:
 
 
 @cache
+def _read_built_in() -> dict[str, Any]:
+    return yaml.load(CATALOG_FILE.read_text(encoding="utf-8"), _UniqueKeys)
+
+
+@cache
 def _load_merged(own: Path | None, edited: int) -> Catalog:
     """Load the built-in catalog and merge the catalog `own` into it; reload after an edit."""
-    content = yaml.load(CATALOG_FILE.read_text(encoding="utf-8"), _UniqueKeys)
+    content = _read_built_in()
     if own is None:
         return _validate(content, CATALOG_FILE.name)
     added = _read(own)
@@ -756,18 +755,12 @@ class _UniqueKeys(yaml.SafeLoader):
     """Loader that raises an error on duplicate keys; PyYAML silently keeps the last one."""
 
     def construct_mapping(self, node: yaml.MappingNode, deep: bool = False) -> dict[Any, Any]:
-        """Construct a mapping after checking that its keys are scalar and unique."""
-        names = set()
+        """Construct a mapping after checking that its keys are unique."""
+        seen = set()
         for key, _ in node.value:
-            if key.tag == "tag:yaml.org,2002:merge":  # the keys of `<<` may be overridden
-                continue
-            name = self.construct_object(key, deep=True)
-            line = key.start_mark.line + 1
-            if not isinstance(name, str | int):
-                raise KeyError(f"line {line}: {name!r} is not a valid key; use a string")
-            if name in names:
-                raise KeyError(f"line {line}: duplicate key {name!r}")
-            names.add(name)
+            if key.value != "<<" and str(key.value) in seen:
+                raise yaml.YAMLError(f"line {key.start_mark.line + 1}: duplicate key {key.value!r}")
+            seen.add(str(key.value))
         return super().construct_mapping(node, deep)
 
 
@@ -778,12 +771,8 @@ def _read(path: Path) -> dict[str, dict[str, Any]]:
     except OSError as error:
         reason = error.strerror or error
         raise CatalogError(f"the catalog {path} cannot be read: {reason}") from None
-    except KeyError as error:
-        raise CatalogError(f"{path.name}, {error.args[0]}") from None
-    except RecursionError:
-        raise CatalogError(f"{path.name} is nested too deeply; remove levels") from None
-    except yaml.YAMLError as error:
-        raise CatalogError(f"{path.name} is not YAML: {error}") from None
+    except (yaml.YAMLError, RecursionError) as error:
+        raise CatalogError(f"{path.name} is not valid YAML: {error}") from None
     if isinstance(content, dict):
         check_format(content.pop(FORMAT_KEY, None), path.name)
         if all(isinstance(entries, dict) for entries in content.values()):
@@ -793,21 +782,17 @@ def _read(path: Path) -> dict[str, dict[str, Any]]:
 
 
 def _validate(content: Any, name: str) -> Catalog:
+    """Check a catalog; the error has a line for each fault, with its key and a plain value."""
     try:
         return Catalog.model_validate(content)
     except ValidationError as error:
-        # Pydantic may report a fault once for each member of a union; drop duplicates.
-        lines = dict.fromkeys(_describe_fault(fault) for fault in error.errors())
-        raise CatalogError(f"{name} is not valid:\n  " + "\n  ".join(lines)) from None
-
-
-def _describe_fault(fault: ErrorDetails) -> str:
-    """Describe a fault in one line: key, message, and value unless it is a whole entry."""
-    key = ".".join(str(part) for part in fault["loc"]) or "the catalog"
-    message = fault["msg"].removeprefix("Value error, ")
-    message = "missing, but required" if fault["type"] == "missing" else message
-    value = "" if isinstance(fault["input"], dict) else f" (value: {reprlib.repr(fault['input'])})"
-    return f"{key}: {message}{value}"
+        lines = [f"{name} is not valid:"]
+        for fault in error.errors():
+            key = ".".join(map(str, fault["loc"])) or "the catalog"
+            value = fault["input"]
+            shown = "" if isinstance(value, dict) else f" (value: {reprlib.repr(value)})"
+            lines.append(f"{key}: {fault['msg'].removeprefix('Value error, ')}{shown}")
+        raise CatalogError("\n  ".join(dict.fromkeys(lines))) from None
 
 
 if __name__ == "__main__":

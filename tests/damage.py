@@ -37,18 +37,6 @@ def damaged(path, damage):
         path.write_bytes(content)
 
 
-def one_of_each_kind(files, folder):
-    """One file for each subfolder and suffix, and for each kind of file of a store."""
-
-    def kind(path):
-        top, *below = path.relative_to(folder).parts
-        in_store = any(part.endswith(".zarr") for part in path.parent.parts)
-        is_chunk = in_store and path.name[0] in "c0123456789"
-        return top, "chunk" if is_chunk else path.suffix or path.name, in_store, len(below) > 2
-
-    return list({kind(path): path for path in sorted(files)}.values())
-
-
 @contextmanager
 def limited_files(size):
     """Let the writing of larger files fail, as on a full disk."""

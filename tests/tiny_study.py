@@ -1,7 +1,9 @@
 """A study in miniature: gdiv's own bookkeeping, and notebooks whose results state their inputs."""
 
 import json
+import shutil
 from contextlib import chdir
+from copy import deepcopy
 from pathlib import Path
 from unittest import mock
 
@@ -138,6 +140,12 @@ class TinyStudy:
     def common(self):
         paths = {"source": str(self.root / "scenes" / "items.json"), "workspace": str(self.folder)}
         return {"glacier": "tiny", "profile": "tiny", **paths}
+
+    def copy(self, root):
+        """Copy the project, as ``cp -r`` does: the files get new times."""
+        other = deepcopy(self)
+        other.root = shutil.copytree(self.root, root, copy_function=shutil.copy)
+        return other
 
     def catalog(self):
         return environment(GDIV_CATALOG=str(self.root / "catalog.yaml"))

@@ -138,7 +138,7 @@ def series(**options: Any) -> None:
 
     PRODUCT is an output folder of gdiv, or a velocity.zarr.
     """
-    from gdiv.jobs.changes import write_series
+    from gdiv.jobs.exporting import write_series
 
     write_series(**options)
 

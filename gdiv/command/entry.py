@@ -48,7 +48,7 @@ def main(argv: list[str] | None = None) -> int:
     except KeyboardInterrupt:
         return _fail("stopped" + RESUMES * (context.invoked_subcommand in RESUMED), INTERRUPTED)
     except MemoryError:
-        return _fail("the memory is full; allow more of it, or use a smaller area")
+        return _fail("the memory is full; allow more of it, or use the outline of a smaller area")
     except BrokenPipeError:  # the reader, such as `head`, has gone
         return _fail("stopped, because the output was closed", CLOSED_PIPE)
     except OSError as error:

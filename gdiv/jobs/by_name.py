@@ -14,10 +14,9 @@ from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
 from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.jobs.output_folder import holding
-from gdiv.jobs.outputs import REPORT, Context, save_product
+from gdiv.jobs.outputs import REPORT, Context
 from gdiv.jobs.replaced import Replaced
 from gdiv.jobs.solving import Solved, with_images, write_stack
-from gdiv.maps.years import is_stack
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.choose import MAX_SCENES
 from gdiv.scenes.clouds import with_masks
@@ -111,29 +110,13 @@ def open_glacier(
 
 @expanding_home
 def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = "") -> Path:
-    """Write the velocity of a glacier with its report; earlier results are kept in ``replaced``.
+    """Write the stack of a cube from `gdiv.open_glacier`, and return the file of its report.
 
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        From `gdiv.velocity_from_stack`.
-    cube : xarray.Dataset
-        Its scenes, from `gdiv.open_glacier`.
-    folder : path, optional
-        Folder of the results; by default the name of the glacier.
-
-    Returns
-    -------
-    pathlib.Path
-        File of the report.
+    By default, the folder has the name of the glacier. Earlier results are kept in ``replaced``.
     """
     key = key_of(cube.attrs["glacier_name"])
     folder = Path(folder or key)
     velocity = velocity.assign_attrs(provenance_of(cube))
-    if not is_stack(velocity):  # one map has no summary of years
-        with holding(folder):
-            save_product(velocity, key, Replaced(folder), {})
-        return folder / REPORT
     solved = Solved.of(velocity, cube.stable.reindex_like(velocity.v))
     context = with_images(describe_cube(cube), cube, solved)
     with holding(folder):
@@ -150,7 +133,10 @@ def load_planned(
     scenes.screen(plan.max_scenes)
     scenes.require_two_dates()
     if fetch:
-        plan.fetch()
+        size = plan.estimate_bytes()
+        print(f"{counted(len(scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
+        scenes.fetch()
+        scenes.require_two_dates()
     cube = with_masks(scenes.open(), masks)
     if resampled := int((scenes.used.resampled != "").sum()):
         cube.attrs["resampled"] = f"{counted(resampled, 'scene')} of other grids"

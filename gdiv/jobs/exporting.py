@@ -1,13 +1,20 @@
-"""The command ``gdiv export``: a stored velocity in the form that another program reads."""
+"""The commands that read a stored velocity: ``gdiv export`` and ``gdiv series``."""
 
+from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
 import xarray as xr
 
-from gdiv.base.errors import ForeignFileError, StudyError, short_message
+from gdiv.base.errors import ForeignFileError, StudyError, listed, short_message
+from gdiv.base.escaping import encode_csv
+from gdiv.base.safe_writing import Content, has_mark, write_results
 from gdiv.jobs.output_folder import check_outputs, not_written
 from gdiv.maps import TARGETS
+from gdiv.maps.periods import state_part_of_year
+from gdiv.maps.rounding import choose_unit, format_value
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")
@@ -78,3 +85,80 @@ def _advise(target: str, path: Path, keep_flagged: bool, has_grid: bool) -> list
     if error:
         lines.append(f"      and assimilations.data_assimilation.fitting.{IGM_ERROR}={error:.2g}")
     return lines
+
+
+#: Beginning of the table, and the creator of both forms of the figure.
+IS_OWN = has_mark(rb"^name,kind,year,start,end,|(Software\x00|<dc:title>)gdiv series")
+#: Resolution of the figure that journals ask for, dots per inch.
+DPI = 300
+#: Decimals of the table.
+DIGITS = 4
+
+
+def write_series(
+    product: Path,
+    at: Sequence[str],
+    thickness: str,
+    thickness_error: str,
+    depth_factor: float | None,
+    output: str,
+) -> None:
+    """Write the table and the figure of a series, and print what has changed."""
+    from gdiv.figures.series_plot import MAX_PANELS, plot_series  # loads Matplotlib
+
+    store = find_store(product)
+    velocity = open_store(store)
+    if verdict := velocity.attrs.get("verdict"):
+        raise StudyError(f"{store} has no result: {verdict}")
+    series = velocity.gdiv.series(
+        list(at) or None,
+        thickness=_as_metres(thickness) if thickness else None,
+        thickness_error=_as_metres(thickness_error) or 0.0,
+        depth_factor=depth_factor,
+    )
+
+    names = series.name.unique()
+    figure = plot_series(series[series.name.isin(names[:MAX_PANELS])])
+    path = Path(output or store.parent / "series.csv")
+    folder, stem = (
+        (path, "series") if path.is_dir() or not path.suffix else (path.parent, path.stem)
+    )
+    contents: dict[str, Content] = {
+        f"{stem}.csv": encode_csv(series.round(DIGITS)),
+        f"{stem}.png": partial(figure.savefig, dpi=DPI, metadata={"Software": "gdiv series"}),
+        f"{stem}.svg": partial(figure.savefig, metadata={"Creator": "gdiv series"}),
+    }
+    paths = write_results(folder, contents, IS_OWN)
+
+    if season := state_part_of_year(velocity.attrs):
+        print(f"the speeds are those of {season}")
+    if "synthetic" in series:
+        print("the scenes are synthetic")
+    for name in names[:MAX_PANELS]:
+        print(_format_place(series[series.name == name]))
+    if len(names) > MAX_PANELS:
+        print(f"only the table has the other {len(names) - MAX_PANELS} places")
+    print(f"wrote {listed(paths)}")
+
+
+def _as_metres(word: str) -> float | str:
+    try:
+        return float(word)
+    except ValueError:  # it names a raster
+        return word
+
+
+def _format_place(rows: pd.DataFrame) -> str:
+    first = rows.iloc[0]
+    known = rows[rows.value.notna()]
+    if known.empty:
+        return f"{first['name']}: no value, because {first.reason}"
+    size, unit = choose_unit(known.value, first.unit)
+    years = [
+        f"{row.year} {format_value(row.value / size, row.change_error / size)}"
+        for row in known.itertuples()
+    ]
+    return (
+        f"{first['name']}: {first.change}\n"
+        f"  {first.quantity} with errors of change: {', '.join(years)} {unit}"
+    )

@@ -1,7 +1,6 @@
 """Plan the stack of any glacier before a pixel is read: its outline, seasons, source and cost."""
 
 import re
-import shutil
 import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -13,21 +12,15 @@ from pydantic import ValidationError
 
 from gdiv.base.errors import StudyError, counted
 from gdiv.base.files import cache_folder
-from gdiv.catalog import Glacier, Season, Source, load_catalog, services_of
+from gdiv.catalog import Glacier, Profile, Season, Source, load_catalog, services_of
 from gdiv.jobs import costs
 from gdiv.scenes.archive import NoScenesError, find_items
 from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.by_place import find_climate, grid_around, recent_years
 from gdiv.scenes.choose import MAX_SCENES, PREVIEW_SCENES
-from gdiv.scenes.fetch import FOLDER, require_room
+from gdiv.scenes.fetch import require_room
 from gdiv.scenes.grid import choose_projection
-from gdiv.scenes.inventory import (
-    FoundGlacier,
-    Place,
-    find_glacier,
-    is_outline,
-    read_own_glacier,
-)
+from gdiv.scenes.inventory import FoundGlacier, find_glacier, is_outline, read_own_glacier
 from gdiv.scenes.masks import draw_masks
 from gdiv.scenes.outlines import middle_of_years
 from gdiv.scenes.rgi import box_around
@@ -37,8 +30,6 @@ from gdiv.scenes.sources import resolve_source
 SEARCHED = 400.0
 #: The first year of Landsat.
 EARLIEST = 1972
-#: Duration from which a plan suggests a preview, seconds.
-LONG = 600
 
 
 @dataclass(frozen=True)
@@ -55,80 +46,61 @@ class GlacierPlan:
         return self.scenes.estimate_bytes(self.max_scenes)[0]
 
     def estimate(self) -> costs.Cost:
-        """Estimate the work, the download and the output folder."""
+        """Estimate the time and the output folder of the stack."""
         ice, seasons = int(self.scenes.ice.sum()), self.scenes.used.season_year.nunique()
-        cost = costs.estimate_stack(ice, self.scenes.count_scenes(self.max_scenes), seasons)
-        return cost._replace(read=self.estimate_bytes())
+        return costs.estimate_stack(ice, self.scenes.count_scenes(self.max_scenes), seasons)
 
-    def fetch(self) -> None:
-        """State the size of the screened scenes, and download them to the cache."""
-        size = self.estimate_bytes()
-        print(f"{counted(len(self.scenes.used), 'useful scene')}, {size / 1e6:.1f} MB to read")
-        self.scenes.fetch()
-        self.scenes.require_two_dates()
-
-    def require_disk(self, folder: Path, results: float = 0) -> None:
-        """Raise an error unless the cache and an existing folder have room for the `results`.
-
-        By default, these are the bytes of the stack.
-        """
-        results, free = results or self.estimate().stored, shutil.disk_usage(folder).free
-        if results > free:
-            raise StudyError(
-                f"the results need {_format_size(results)}, but {folder} has {_format_size(free)}; "
-                "free some space, or name another folder: -o DIR"
-            )
+    def require_disk(self, folder: Path) -> None:
+        """Raise an error unless the cache and an existing folder have room for the stack."""
+        stored = self.estimate().stored
+        costs.require_disk(folder, stored)
         shares_disk = folder.stat().st_dev == cache_folder().stat().st_dev
-        require_room(self.scenes.estimate_bytes(self.max_scenes)[1] + results * shares_disk)
+        require_room(self.scenes.estimate_bytes(self.max_scenes)[1] + stored * shares_disk)
 
 
 def plan_glacier(
-    glacier: Place | FoundGlacier,
+    glacier: Any,
     years: Sequence[int] | str | None = None,
     season: Sequence[str] | None = None,
     source: str = "",
     max_scenes: int = MAX_SCENES,
     quick: bool = False,
+    profile: Profile | None = None,
 ) -> GlacierPlan:
-    """Find a glacier and its scenes as `choose_glacier` does, and print the costs of its stack."""
-    plan = choose_glacier(glacier, years, season, source, max_scenes, quick)
-    cost = plan.estimate()
-    memory = costs.estimate_memory(plan.scenes.ice, cost.scenes, len(plan.scenes.bands))
-    solving = costs.on_this_machine(cost.seconds)
-    print(format_costs(plan.scenes, plan.entry, plan.max_scenes, cost, memory, solving), flush=True)
-    if cost.read / costs.DOWNLOAD_RATE + solving > LONG and not quick:
-        print("for a preview in about a tenth of that time, add --quick to gdiv glacier")
-    return plan
+    """Find a glacier and its scenes as `gdiv.open_glacier` does, and print each choice.
 
-
-def choose_glacier(
-    glacier: Place | FoundGlacier,
-    years: Sequence[int] | str | None,
-    season: Sequence[str] | None,
-    source: str,
-    max_scenes: int,
-    quick: bool = False,
-) -> GlacierPlan:
-    """Find a glacier and its scenes, and print each choice; the arguments are `open_glacier`'s."""
+    The costs are those of a study with the `profile`, or else of the stack.
+    """
     if max_scenes < 1:
         raise StudyError(f"--max-scenes must be at least 1, got {max_scenes}")
-    years = _parse_years(years)
+    years = parse_years(years)
     days = parse_season(season) if season else None
     sources = _list_sources(source, years)
-    glacier = _find(glacier, sources[0], years)
-    print(f"glacier: {glacier}")
-    print(f"outline: {glacier.credit}; {counted(len(glacier.neighbours), 'neighbour')}")
-    climate = find_climate(*glacier.centre)
+
+    if isinstance(glacier, FoundGlacier):
+        found = glacier
+    elif is_outline(glacier):  # with scenes of their own too, users expect no request
+        when = middle_of_years(years or [date.today().year])
+        found = read_own_glacier(glacier, services_of("", sources[0]), when)
+    else:
+        found = find_glacier(glacier)
+    print(f"glacier: {found}")
+    print(f"outline: {found.credit}; {counted(len(found.neighbours), 'neighbour')}")
+
+    climate = find_climate(*found.centre)
     days = days or Season(start=climate.start, end=climate.end)
     first, last = years or recent_years(days, date.today())
     reason = "as given" if season else climate.name
     print(f"seasons: {first} to {last}, from {days.start} to {days.end} ({reason})", flush=True)
-    entry = _describe(glacier, days, first, last)
+
+    entry = _describe(found, days, first, last)
     max_scenes = min(max_scenes, PREVIEW_SCENES) if quick else max_scenes
-    return GlacierPlan(glacier, entry, _search(glacier, entry, sources, quick), max_scenes)
+    scenes = _search(found, entry, sources, quick)
+    costs.state_costs(scenes, entry, max_scenes, profile)
+    return GlacierPlan(found, entry, scenes, max_scenes)
 
 
-def _parse_years(given: Any) -> list[int] | None:
+def parse_years(given: Any) -> list[int] | None:
     """Read two years, or a whole run of them, also from a text such as "2019-2023"."""
     words = (
         list(given) if isinstance(given, Iterable) and not isinstance(given, str) else [given or ""]
@@ -176,16 +148,6 @@ def _list_sources(named: str, years: Sequence[int] | None) -> list[Source]:
     raise StudyError(f"the default archives begin in {begin}; use later --years, or a --source")
 
 
-def _find(glacier: Any, source: Source, years: Sequence[int] | None) -> FoundGlacier:
-    if isinstance(glacier, FoundGlacier):
-        return glacier
-    if not is_outline(glacier):
-        return find_glacier(glacier)
-    # With scenes and an outline of their own, users expect no request to the internet.
-    when = middle_of_years(years or [date.today().year])
-    return read_own_glacier(glacier, services_of("", source), when)
-
-
 def _describe(glacier: FoundGlacier, season: Season, first: int, last: int) -> Glacier:
     """Entry for the search. A stack ignores its rule of pairing and its speed."""
     entry = {
@@ -225,41 +187,3 @@ def _search(
         reason = str(error).partition(";")[0]  # without its advice
         warnings.warn(f"{reason}; trying the next source", stacklevel=2)
         return _search(glacier, entry, others, quick)
-
-
-def format_costs(
-    scenes: ArchiveStack,
-    entry: Glacier,
-    max_scenes: int,
-    cost: costs.Cost,
-    memory: float,
-    solving: float,
-) -> str:
-    """State some scenes, and a job's bytes and seconds of `solving` on this machine."""
-    grid = scenes.grid
-    counts = scenes.used.season_year.value_counts()
-    by_year = ", ".join(f"{year}: {counts.get(year, 0)}" for year in entry.years.spanned)
-    kind = " synthetic, not satellite data," if scenes.is_synthetic else ""
-    _, cached = scenes.estimate_bytes(max_scenes)
-    reading = cost.read / costs.DOWNLOAD_RATE
-    return (
-        f"scenes:  {len(scenes.used)}{kind} in {', '.join(scenes.bands)} ({by_year})\n"
-        f"grid:    {grid.width} x {grid.height} pixels of {grid.affine.a:g} m in {grid.crs}\n"
-        f"to read: about {cost.read / 1e6:.1f} MB, less under cloud; "
-        f"cache in {cache_folder(FOLDER)}\n"
-        f"disk:    about {_format_size(cached)} in the cache, "
-        f"and {_format_size(cost.stored)} of results\n"
-        f"memory:  about {_format_size(memory)}\n"
-        f"time:    about {_format_time(reading)} to read at {costs.DOWNLOAD_RATE / 1e6:g} MB/s, "
-        f"and {_format_time(solving)} to solve on idle cores; fast ice takes longer"
-    )
-
-
-def _format_size(size: float) -> str:
-    return f"{size / 1e6:.0f} MB" if size < 1e9 else f"{size / 1e9:.1f} GB"
-
-
-def _format_time(seconds: float) -> str:
-    if seconds >= 3 * 3600:
-        return f"{seconds / 3600:.0f} h"
-    return f"{seconds:.0f} s" if seconds < 100 else f"{seconds / 60:.0f} min"

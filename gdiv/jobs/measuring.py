@@ -1,6 +1,12 @@
 """From a pair, a folder of scenes or the name of a glacier to a folder with its velocity."""
 
-from collections.abc import Sequence
+import logging
+import sys
+import threading
+import time
+import warnings
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -9,15 +15,18 @@ import geopandas as gpd
 import numpy as np
 import pandas as pd
 import xarray as xr
+from numba.core import event
 
 import gdiv
 from gdiv.base.cluster import connect, use_cluster
-from gdiv.base.errors import InputError, counted
+from gdiv.base.errors import InputError, counted, redacted
 from gdiv.base.escaping import key_of
 from gdiv.catalog import services_of
 from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
-from gdiv.checks.stake_comparison import compare_with_surveys
-from gdiv.jobs import stake_report
+from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys
+from gdiv.checks.stake_files import STAKES, read_stake_table
+from gdiv.checks.stake_scores import score_stakes
+from gdiv.checks.surveys import StakeError
 from gdiv.jobs.by_name import describe_cube, load_planned, mask_planned, provenance_of
 from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.jobs.output_folder import holding
@@ -30,8 +39,8 @@ from gdiv.jobs.solving import (
     with_images,
     write_stack,
 )
-from gdiv.jobs.step_reports import collecting_notes, show_progress
 from gdiv.maps.field import Field
+from gdiv.maps.rounding import format_value
 from gdiv.maps.summaries import format_summary, summarise_pair
 from gdiv.scenes.companions import find_companion
 from gdiv.scenes.folder import OTHER_BAND, UNUSED_MASK, Folder
@@ -103,22 +112,16 @@ def measure_pair(
     options = Options(**shared)
     folder = Path(options.output)
     with collecting_notes() as notes:
-        try:
-            images = gdiv.open_pair(
-                reference,
-                secondary,
-                outline=outline or None,
-                stable=options.stable or None,
-                unstable=options.unstable or None,
-                dates=dates,
-                band=bands or None,
-                margin=options.margin,
-            )
-        except MemoryError:
-            raise InputError(
-                "the images do not fit into memory; read less of them with an outline: "
-                "--outline FILE"
-            ) from None
+        images = gdiv.open_pair(
+            reference,
+            secondary,
+            outline=outline or None,
+            stable=options.stable or None,
+            unstable=options.unstable or None,
+            dates=dates,
+            band=bands or None,
+            margin=options.margin,
+        )
         size = _state_size(images)
         if min(images.reference.shape) < MIN_SIDE:
             raise InputError(f"the images overlap by {size}; each side needs at least {MIN_SIDE}")
@@ -157,7 +160,7 @@ def measure_folder(
             for name, fate in listed.fates.items()
             if fate.startswith(LEFT_OUT) and fate not in (OTHER_BAND, OTHER_YEAR, UNUSED_MASK)
         ]
-        stakes = stake_report.find_stakes(options.stakes, listed.root, cube)
+        stakes = find_stakes(options.stakes, listed.root, cube)
         name, other = folder.resolve().name, options.read_other_map(cube)
         context = Context(name=name, left_out=left_out, notes=notes, other_map=other)
         with holding(Path(options.output)):
@@ -195,7 +198,7 @@ def measure_glacier(
         # Every file of the user is read before the download.
         masks = mask_planned(planned, options.stable, options.unstable, options.dem, options.margin)
         located = masks.assign_attrs(crs=grid_crs(planned.scenes.grid).to_wkt())
-        stakes = stake_report.find_stakes(options.stakes, None, located)
+        stakes = find_stakes(options.stakes, None, located)
         other = options.read_other_map(located)
 
         output = options.output or key_of(planned.glacier.name) + "-preview" * quick
@@ -241,12 +244,158 @@ def _solve(
         if stakes:
             path, surveys = stakes
             table = compare_with_surveys(solved.velocity, surveys)
-            tables = tables | {stake_report.TABLE: table}
+            tables = tables | {TABLE: table}
             context = replace(context, stakes=table)
-            summary["stakes"] = stake_report.summarise_stakes(table, path)
-            texts.append(stake_report.format_stakes(summary["stakes"]))
+            summary["stakes"] = summarise_stakes(table, path)
+            texts.append(format_stakes(summary["stakes"]))
         report("writing files and maps")
         replaced = Replaced(folder, options.overwrite)
         names = write_stack(solved, with_images(context, cube, solved), replaced, further=tables)
     remove_checkpoints(folder)
     print(*texts, list_written(folder, names), sep="\n")
+
+
+#: File of the comparison. Under the name of the stakes, it could replace them or be read as them.
+TABLE = "stakes_compared.csv"
+#: Scores of `score_stakes` in the summary, and their units.
+UNITS = {"misfit": "m/yr", "vector_misfit": "m/yr", "speed_bias": "fraction", "within": "number"}
+
+
+def find_stakes(
+    named: str, folder: Path | None, cube: xr.Dataset
+) -> tuple[Path, gpd.GeoDataFrame] | None:
+    """Read the file of stakes that the user has `named`, or else that in a folder of scenes.
+
+    A fault in a named file is an error. One in the folder gives a note, since the stakes there may
+    be those of another glacier.
+    """
+    path = Path(named) if named else folder and find_companion(folder, STAKES)
+    if path is None:
+        return None
+    if not path.exists():
+        raise StakeError(f"the stakes {path} do not exist; name a table or a file of points")
+    crs = cube.attrs["crs"]
+    box = cube.glacier.rio.write_crs(crs).rio.transform_bounds(4326)
+    try:
+        return path, read_stake_table(path, box, crs)
+    except StakeError as error:
+        if named:
+            raise
+        warnings.warn(f"the stakes are not compared: {error}", stacklevel=2)
+        return None
+
+
+def summarise_stakes(table: pd.DataFrame, path: Path) -> dict[str, Any]:
+    """Summarise a table of `compare_with_surveys`; the scores are of the status "compared"."""
+    compared = table[table.status == COMPARED]
+    return {
+        "file": path.name,
+        "surveys": len(table),
+        "status": {str(name): int(count) for name, count in table.status.value_counts().items()},
+        **_score(compared),
+        "years": {str(year): _score(rows) for year, rows in compared.groupby("year")},
+        "units": UNITS,
+    }
+
+
+def _score(compared: pd.DataFrame) -> dict[str, Any]:
+    scores = score_stakes(compared)
+    finite = {name: scores[name] if np.isfinite(scores[name]) else None for name in UNITS}
+    return {"compared": len(compared)} | finite
+
+
+def format_stakes(summary: dict[str, Any]) -> str:
+    """Format a summary from `summarise_stakes` as text."""
+    others = [f"{count} {name}" for name, count in summary["status"].items() if name != COMPARED]
+    counts = [f"{summary['compared']} of {counted(summary['surveys'], 'survey')} compared", *others]
+    lines = [f"stakes of {summary['file']}: {', '.join(counts)}"]
+    by_year = summary["years"]
+    rows = by_year | {"all years": summary} if len(by_year) > 1 else by_year
+    for label, scores in rows.items():
+        parts = [
+            counted(scores["compared"], "survey"),
+            f"mean absolute difference {format_value(scores['misfit'])} m/yr",
+        ]
+        if scores["vector_misfit"] is not None:
+            parts.append(f"of the vectors {format_value(scores['vector_misfit'])} m/yr")
+        if scores["speed_bias"] is not None:
+            parts.append(f"bias {100 * scores['speed_bias']:+z.0f} %")
+        lines.append(f"  {label}: {', '.join(parts)}")
+    return "\n".join(lines)
+
+
+#: Longest silence, seconds.
+SILENCE = 15.0
+COMPILING = "compiling the solver for this computer; later runs skip this step"
+
+
+class _Printer(logging.Handler, event.Listener):
+    """Print gdiv's log messages, and Numba's first compilation, on standard error."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.start = self.last = time.monotonic()
+        self.has_compiled = False
+
+    def report(self, step: str) -> None:
+        self.last = time.monotonic()
+        print(f"{self.last - self.start:5.0f} s  {step}", file=sys.stderr, flush=True)
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.report(record.getMessage())
+
+    def on_start(self, _: event.Event) -> None:
+        """Report the first kernel that is not in Numba's cache."""
+        if not self.has_compiled:
+            self.has_compiled = True
+            self.report(COMPILING)
+
+    def on_end(self, _: event.Event) -> None:
+        """Ignore the end of a compilation."""
+
+
+@contextmanager
+def show_progress() -> Iterator[Callable[[str], None]]:
+    """Print the steps of the work inside the block; yield a function that prints a further one."""
+    printer = _Printer()
+    finished = threading.Event()
+
+    def break_silence() -> None:
+        while not finished.wait(SILENCE / 10):
+            if time.monotonic() - printer.last > SILENCE:
+                printer.report("still working")
+
+    logger = logging.getLogger("gdiv")
+    level = logger.level
+    logger.setLevel(logging.INFO)
+    logger.addHandler(printer)
+    threading.Thread(target=break_silence, daemon=True).start()
+    try:
+        with event.install_listener("numba:compile", printer):
+            yield printer.report
+    finally:
+        finished.set()
+        logger.removeHandler(printer)
+        logger.setLevel(level)
+
+
+@contextmanager
+def collecting_notes() -> Iterator[list[str]]:
+    """Show each distinct `UserWarning` once, when it is issued; yield the list of their texts."""
+    notes: list[str] = []
+    show = warnings.showwarning
+
+    def collect(message: Warning | str, category: type[Warning], *place: Any) -> None:
+        # Libraries derive their own categories, whose texts are no notes on the result.
+        if category is UserWarning or category.__module__.startswith("gdiv"):
+            text = redacted(" ".join(str(message).split()))
+            if text in notes:
+                return
+            notes.append(text)
+        show(message, category, *place)
+
+    with warnings.catch_warnings():
+        # Python would show a warning only for the first of several commands in one process.
+        warnings.filterwarnings("always", category=UserWarning, append=True)
+        warnings.showwarning = collect  # type: ignore[assignment]
+        yield notes

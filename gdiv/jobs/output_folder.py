@@ -14,10 +14,10 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from gdiv.base.errors import StudyError, listed
+from gdiv.base.errors import StudyError, listed, not_writable
 from gdiv.base.files import hash_parts, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
-from gdiv.base.hashes import Measure, describe_damage, measure
+from gdiv.base.hashes import describe_damage, measure
 from gdiv.base.safe_writing import (
     Content,
     has_mark,
@@ -45,14 +45,23 @@ SERIES = ("series.csv", "series.png", "series.svg")
 
 
 @contextmanager
-def holding(folder: Path) -> Iterator[None]:
-    """Create an output folder and lock it; a second command there raises a `StudyError`."""
+def holding(folder: Path, option: str = OPTION) -> Iterator[None]:
+    """Create a folder of results and lock it; a second command there raises a `StudyError`.
+
+    `option` is the one that names the folder. A refused command leaves no empty folder.
+    """
+    is_new = not folder.exists()
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise not_written(folder, error) from None
-    with locked(folder, option=OPTION, keep_file=False):
-        yield
+        raise not_writable(folder, error, option) from None
+    try:
+        with locked(folder, option=option, keep_file=False):
+            yield
+    finally:
+        with suppress(OSError):  # it has files
+            if is_new:
+                folder.rmdir()
 
 
 def write_outputs(
@@ -76,7 +85,7 @@ def write_outputs(
         replaced = replace(replaced, name=past["place"])
 
     # 1. Keep the earlier files. Only gdiv's own are discarded, if they are repeated or on request.
-    discarded = _list_untouched(folder, recorded) if is_repeated or replaced.overwrite else []
+    discarded = _list_untouched(folder) if is_repeated or replaced.overwrite else []
     kept = [name for name in names if name not in discarded]
     if "measures" not in past:  # a damaged record, or the user's file of that name
         kept.append(CHECKSUMS)
@@ -102,10 +111,9 @@ def write_outputs(
         print(f"earlier results are kept in {replaced.place}")
 
 
-def _list_untouched(folder: Path, recorded: dict[str, Measure]) -> list[str]:
+def _list_untouched(folder: Path) -> list[str]:
     """List the recorded files that are undamaged, and the stores without a file of the user."""
-    damage = find_damage(folder, recorded)
-    intact = [folder / name for name in recorded if name not in damage]
+    intact = [folder / name for name, fault in check_outputs(folder).items() if not fault]
     return [path.name for path in intact if path.is_file() or is_own_store(path)]
 
 
@@ -175,13 +183,7 @@ def check_outputs(folder: Path) -> dict[str, str]:
     measures = read_sealed(folder / CHECKSUMS).get("measures")
     if measures is None:
         return {CHECKSUMS: "its content has changed"}
-    return dict.fromkeys(measures, "") | find_damage(folder, measures)
-
-
-def find_damage(folder: Path, measures: dict[str, Measure]) -> dict[str, str]:
-    """Fault of each damaged file, given the measures by their paths below the folder."""
-    faults = {name: describe_damage(folder / name, each, True) for name, each in measures.items()}
-    return {name: fault for name, fault in faults.items() if fault}
+    return {name: describe_damage(folder / name, each, True) for name, each in measures.items()}
 
 
 def read_sealed(path: Path) -> dict[str, Any]:

@@ -42,10 +42,10 @@ def _download_sample(glacier: str, parent: Path) -> None:
 
 
 def _render_sample(folder: Path, is_stack: bool) -> None:
-    from gdiv.twin.sample_pair import write_sample, write_stack_sample  # they load Numba
+    from gdiv.twin.sample_pair import write_sample  # loads Numba
 
     print("rendering the synthetic valley glacier (not satellite data)", flush=True)
-    files = list(map(_quote, write_stack_sample(folder) if is_stack else write_sample(folder)))
+    files = list(map(_quote, write_sample(folder, is_stack)))
     *images, outline, _ = files
     command = " ".join(["stack" if is_stack else "pair", *images])
     print(f"wrote {', '.join(files)}\nnext: gdiv {command} --outline {outline} -o velocity")

@@ -9,14 +9,13 @@ import pandas as pd
 import pyproj
 import shapely
 import yaml
-from pydantic import ValidationError
 
-from gdiv.base.errors import InputError, StudyError, listed
+from gdiv.base.errors import StudyError, listed
 from gdiv.base.escaping import key_of
 from gdiv.base.files import hash_file, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import remove_parts, replacing, write_shapes
-from gdiv.catalog import Glacier, Season
+from gdiv.catalog import Season
 from gdiv.jobs.glacier_plan import parse_season
 from gdiv.jobs.replaced import Replaced
 from gdiv.maps.areas import SQUARE_METRES_PER_KM2
@@ -57,11 +56,8 @@ class Selection(NamedTuple):
 
 def write_catalog(outlines: Path, catalog: Path, selection: Selection) -> None:
     """Write a catalog of the glaciers in a file of outlines; keep one of the same selection."""
-    years = selection.years
-    if not years:
-        raise StudyError("give the first and last season: --years 2020 2021")
-    if len(years) != 2 or years[0] >= years[1]:
-        raise StudyError("--years needs two, the earlier season first, such as --years 2020 2021")
+    if len(set(selection.years)) < 2:
+        raise StudyError("give a first and a later season, such as --years 2020 2021")
     made_of = f"{outlines.name} ({hash_file(outlines)[:8]}), {selection.describe()}"
     header = f"# Glaciers of {made_of}. Written by gdiv; edit the entries as you like.\n"
     if not catalog.exists():
@@ -88,10 +84,7 @@ def describe_glaciers(
     """
     years, days, min_area, only = selection
     season = parse_season(days) if days else None
-    try:
-        ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
-    except InputError as error:
-        raise StudyError(f"the {error}") from None
+    ice = read_inventory(outlines, middle_of_years(years)).to_crs(4326)
     ice = ice.assign(km2=ice.to_crs(EQUAL_AREA).area / SQUARE_METRES_PER_KM2).reset_index(drop=True)
     ice["label"] = _read_names(ice)
     ice["identifier"] = _identifiers(ice)
@@ -112,11 +105,6 @@ def describe_glaciers(
         if key in entries or key in (folder.name, ATLAS):  # names may differ by case or signs alone
             key += f"-{row.Index + 1}"
         entry = _entry(row, years, season)
-        try:
-            Glacier(**entry)
-        except ValidationError as error:
-            reasons = "; ".join(each["msg"] for each in error.errors())
-            raise StudyError(f"glacier {key} is not a valid catalog entry: {reasons}") from None
         around = ice[ice.intersects(box_polygon(entry["bbox"]))]
         file = folder / f"{key}.gpkg"
         columns = {"RGIId": around.identifier, "geometry": around.geometry}

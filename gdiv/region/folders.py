@@ -9,9 +9,9 @@ from gdiv.jobs import output_folder
 from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, holding
 from gdiv.jobs.replaced import Replaced
 from gdiv.study import upkeep
-from gdiv.study.earlier import list_earlier
-from gdiv.study.opening import choose_folder
+from gdiv.study.opening import read_request
 from gdiv.study.records import Folder
+from gdiv.study.results import list_earlier
 
 #: Files of the plan and of the results in the folder of a region.
 PLAN = "plan.csv"
@@ -45,12 +45,11 @@ def _list_studies(folder: Path) -> list[Path]:
 
 def find_folder(glacier: str, profile: str, source: str, output: str) -> Path:
     """Find a folder by its path, or by the options of its run; a key first means its run."""
-    catalog, given = load_catalog(), Path(glacier)
-    catalog.pick("profiles", profile)
+    given = Path(glacier)
     has_results = (given / CHECKSUMS).exists() or _list_studies(given)
-    if has_results and glacier not in catalog.glaciers:
+    if has_results and glacier not in load_catalog().glaciers:
         return given.resolve()
-    run = choose_folder(glacier, profile, source, output)
+    _, run = read_request(glacier, profile, source, output)
     if run.is_dir() and (output or upkeep.is_study(run)):
         return run
     if given.is_dir() and not output:
@@ -118,12 +117,7 @@ def clean_folder(folder: Path) -> None:
         raise StudyError(f"{folder} is not a run folder; nothing was changed")
     with nullcontext() if folder in studies else holding(folder):  # no running region loses any
         for study in studies:
-            try:
-                kept = upkeep.clean_study(study)
-            except OSError as error:
-                reason = error.strerror or error
-                raise StudyError(f"{study} could not be removed ({reason})") from None
-            if kept:
+            if kept := upkeep.clean_study(study):
                 own = f"these files may be yours, and stay: {listed(kept)}"
                 print(f"removed the results in {study}; {own}")
             else:

@@ -9,16 +9,21 @@ import geopandas as gpd
 import numpy as np
 import pandas as pd
 import shapely
+import xarray as xr
 from odc.geo.geobox import GeoBox
 from scipy.sparse.csgraph import connected_components
 
 from gdiv.base.errors import FixableError, SceneError
+from gdiv.base.hashes import hash_values
+from gdiv.base.installation import code_hash
+from gdiv.base.parallel import load_in_task
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.pixels.windows import Window
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import most_scenes_of
+from gdiv.scenes.clouds import with_masks
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
 from gdiv.scenes.placing import cover
@@ -32,6 +37,8 @@ MAX_SIDE = 30_000.0
 TOUCHING = 40.0
 #: Fields of a catalog entry in which the glaciers of a group agree.
 SHARED = {"epsg", "wkt", "tile", "season", "years", "source", "dem"}
+#: The inputs of a glacier on which its stack depends.
+INPUTS = ("glacier", "scenes", "outline", "stable ground", "moving ground", "elevation")
 #: Reason why a glacier cannot run.
 ONE_DATE = "a stack needs readable scenes of two dates; widen the years or the season"
 
@@ -73,7 +80,7 @@ def _gather(boxes: dict[str, shapely.Geometry]) -> list[list[str]]:
 
 
 class Group:
-    """The outlines and the scenes of a group. No pixel is read here."""
+    """The outlines and the scenes of a group, whose pixels are fetched at the first `open`."""
 
     def __init__(self, sites: Sequence[Site]) -> None:
         self.sites = {site.key: site for site in sites}
@@ -145,3 +152,40 @@ class Group:
     def missing_bytes(self) -> float:
         """Estimate of the bytes to download if no scene is overcast."""
         return self.scenes.estimate_bytes(self.max_scenes)[0]
+
+    @cached_property
+    def hash(self) -> str:
+        """Hash of gdiv and of the inputs of all glaciers, on which the choice of scenes depends."""
+        inputs = {key: list(map(site.hash_input, INPUTS)) for key, site in self.sites.items()}
+        return hash_values(code_hash(), inputs)
+
+    @cached_property
+    def _fetched(self) -> xr.Dataset | SceneError:
+        """The cube, or its error: a second attempt would lack the scenes that have failed."""
+        try:
+            self.scenes.screen(self.max_scenes)
+            self.scenes.fetch()
+            self.scenes.require_two_dates()
+        except SceneError as error:
+            return error
+        return self.scenes.open()
+
+    def open(self, keys: Sequence[str]) -> xr.Dataset:
+        """Open the scenes that show some glaciers as a lazy cube with masks."""
+        if isinstance(self._fetched, SceneError):
+            raise self._fetched
+        rows, columns = self.window(keys)
+        cube = self._fetched.isel(y=rows, x=columns)
+        if not cube.reflectance.size:
+            raise SceneError(ONE_DATE)
+        grid = self.scenes.grid[rows, columns]
+        ground = self.sites[keys[0]].read_stable_ground(grid)
+        moving = pd.concat([self.sites[key].read_moving_ground(grid) for key in keys])
+        masks = make_masks(self.outline(keys), grid, ground=ground, moving=moving)
+        masks.stable.values &= ~self.scenes.ice[rows, columns]
+        cube = with_masks(cube, masks)
+        shows_ice = (cube.reflectance[:, 0].notnull() & cube.glacier).any(("y", "x"))
+        cube = cube.isel(scene=load_in_task(shows_ice).values)
+        if len(set(cube.time.dt.date.values)) < 2:
+            raise SceneError(ONE_DATE)
+        return cube

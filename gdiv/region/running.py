@@ -1,5 +1,10 @@
-"""Run the glaciers of a region in a pool of processes, and combine their results."""
+"""Compute the glaciers of a region in a pool of processes, each with its products and its summary.
 
+The folder of a glacier is that of a study, so the rule of `gdiv.study.records` decides what is
+repeated.
+"""
+
+import json
 import logging
 import multiprocessing
 import os
@@ -9,28 +14,42 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ProcessPoolExecutor, as_completed
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from textwrap import shorten
 from typing import Any, TypeAlias
 
+import numpy as np
 import pandas as pd
+import xarray as xr
 
-from gdiv.base.errors import counted
+from gdiv.base.errors import FixableError, counted
+from gdiv.base.files import read_record
 from gdiv.base.hashes import hash_values
 from gdiv.base.installation import environment
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
+from gdiv.base.safe_writing import encode_shapes, write_json
 from gdiv.catalog import load_catalog
 from gdiv.jobs.output_folder import holding, mark_unfinished, write_outputs
 from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.solving import Solved, write_stack
+from gdiv.maps.areas import SQUARE_METRES_PER_KM2
+from gdiv.maps.field import Field
+from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
+from gdiv.maps.headline import find_headline
 from gdiv.maps.rounding import format_value
-from gdiv.region.atlas import write_atlas
-from gdiv.region.groups import group_glaciers
-from gdiv.region.one_glacier import compute_glacier
-from gdiv.region.overview import SUMMARY_FILES, plan_summary
-from gdiv.region.together import Complex, FetchedGroup
-from gdiv.stack import blocks
-from gdiv.study.opening import find_site
+from gdiv.region.atlas import SUMMARY_FILES, plan_summary, write_atlas
+from gdiv.region.folders import MAKER, OUTLINE, PRODUCTS, SUMMARY
+from gdiv.region.groups import INPUTS, Group, group_glaciers
+from gdiv.region.together import Complex
+from gdiv.scenes.grid import GRID_MAPPING, with_crs
+from gdiv.stack import STACK, blocks
+from gdiv.study.naming import Request
+from gdiv.study.opening import claim, find_site, open_study, render_scenes
+from gdiv.study.publishing import describe_study, publishing
+from gdiv.study.records import choose_storage
+from gdiv.study.study import RUNNER, Runner, Study
 
 #: Columns of the summary of a region. The last three are the mean speed that a report states, its
 #: error, and the trusted part of the ice.
@@ -47,25 +66,23 @@ def run_region(
     folder: Path,
     glaciers: Sequence[str],
     profile: str,
-    source: str = "",
-    workers: int = 1,
-    refused: dict[str, str] | None = None,
-    store: str = "",
+    source: str,
+    workers: int,
+    refused: dict[str, str],
+    store: str,
 ) -> pd.DataFrame:
-    """Run glaciers of the catalog in `workers` processes, each in its own folder, or resume them.
+    """Run groups of glaciers in `workers` processes, or resume them; the folder must be locked.
 
     Returns one row per glacier: ``status`` ("done" or "failed"), ``reason`` and its summary.
-    `refused` has the reasons, by key, of glaciers that cannot run; they are listed as failed.
-    `store` is a location for the datasets, as for `gdiv.run_study`, with a part for each glacier.
-    Glaciers run in groups of neighbours, and are joined in an atlas.
+    `refused` has the reasons, by key, of glaciers that cannot run.
     """
-    rows = {key: _failure(key, reason) for key, reason in (refused or {}).items()}
+    rows = {key: _failure(key, reason) for key, reason in refused.items()}
     every = group_glaciers(glaciers, source)
     # A refused glacier stays in its group, so that the results of the others remain valid.
     groups = {key: keys for keys in every for key in [k for k in keys if k not in rows][:1]}
     log = folder / "GLACIER" / "log.txt"
     print(f"computing {counted(len(glaciers) - len(rows), 'glacier')}; messages: {log}")
-    with holding(folder), environment(**share_cores(workers)):
+    with environment(**share_cores(workers)):
         mark_unfinished(folder)
         task = _Task(groups, profile, source, folder, store)
         left = _run_pool(list(groups), task, workers, rows, len(glaciers))
@@ -89,11 +106,7 @@ def _add(rows: Rows, new: Rows, count: int) -> None:
 
 
 def _run_pool(
-    keys: Sequence[str],
-    task: Callable[[str], Rows],
-    workers: int,
-    rows: Rows,
-    count: int,
+    keys: Sequence[str], task: Callable[[str], Rows], workers: int, rows: Rows, count: int
 ) -> list[str]:
     """Run groups in parallel and add their rows; return those left when a process is killed."""
     # Libraries start threads that a forked process would lack.
@@ -115,13 +128,13 @@ def _run_pool(
 
 def _end_with_parent() -> None:
     """End this process when the command ends, even if the command is killed."""
-    threading.Thread(target=_exit_after_parent, daemon=True).start()
 
+    def wait() -> None:
+        if parent := multiprocessing.parent_process():
+            parent.join()
+            os._exit(1)
 
-def _exit_after_parent() -> None:
-    if parent := multiprocessing.parent_process():
-        parent.join()
-        os._exit(1)
+    threading.Thread(target=wait, daemon=True).start()
 
 
 def _failure(key: str, reason: str) -> dict[str, Any]:
@@ -169,7 +182,7 @@ class _Task:
         keys = self.groups[first]
         with _logging_to(self.region / first):
             try:
-                group = FetchedGroup([find_site(k, self.source, self.region / k) for k in keys])
+                group = Group([find_site(k, self.source, self.region / k) for k in keys])
             except Exception as error:
                 reason = _explain(error)
                 return {key: _failure(key, reason) for key in keys}
@@ -201,3 +214,93 @@ def _line(row: dict[str, Any]) -> str:
         return f"{row['glacier']}: {pairs}, no vector that is free of doubt"
     speed = format_value(row["mean_speed"], row["mean_error"])
     return f"{row['glacier']}: {pairs}, {speed} m/yr on {100 * row['trusted']:.0f} % of the ice"
+
+
+def compute_glacier(
+    key: str, ice: Complex, profile: str, source: str = "", store: str = ""
+) -> dict[str, Any]:
+    """Compute the stack and the products of one glacier of some connected `ice`, unless fresh."""
+    folder = ice.group.sites[key].folder.resolve()
+    reopen = partial(open_study, key, profile, source, folder, MAKER)
+    with holding(folder), environment(**{RUNNER: json.dumps(Runner(str(folder)))}):
+        study = reopen()
+        claim(Request(key, source), profile, study.results)
+        choose_storage(folder, store)
+        if study.site.is_twin:
+            render_scenes(study)
+        if not _is_solved(reopen(), ice.group):  # what it reads is no input of the next results
+            study.results.set_aside([SUMMARY])  # which marks a finished glacier
+            _solve(study, ice)
+        if study.results.find_fault(SUMMARY):
+            study.results.set_aside([SUMMARY])
+            _publish(study)
+    return read_record(folder / SUMMARY)
+
+
+def _is_solved(study: Study, group: Group) -> bool:
+    """Check that the stack is fresh, is of this group, and has all scenes of its archive."""
+    if study.results.find_fault(f"data/{STACK}.zarr"):
+        return False
+    if study.open("masks").attrs.get("group") != group.hash:
+        return False
+    try:
+        found = {item.get("id") for item in group.items}
+    except FixableError:  # without an answer, the result stays
+        return True
+    return found <= {item.get("id") for item in study.open("items")}
+
+
+def _solve(study: Study, ice: Complex) -> None:
+    study.use(*INPUTS)
+    for name, result in ice.solve(study.site.key).items():
+        study.save(name, result)
+
+
+def _publish(study: Study) -> None:
+    study.use("label")
+    stack, masks = study.open(STACK).load(), study.open("masks").load()
+    product = with_crs(stack.drop_vars(GRID_MAPPING), study.glacier.crs).assign_attrs(
+        study.provenance() | {"source": stack.attrs["source"]},
+        title=f"Surface velocity from the stack: {study.subject}",
+    )
+    outline = study.outline().to_crs(4326).dissolve()[["geometry"]]
+    image = masks.background
+    context = replace(describe_study(study, product), image=image.values, image_date=image.date)
+    further = {OUTLINE: encode_shapes(outline, "GeoJSON", "outline")}
+    with publishing(study, PRODUCTS) as replaced:
+        solved = Solved.of(product, masks.stable)
+        write_stack(solved, context, replaced, f"{study.site.key}-{STACK}", further)
+
+    # The summary is made of all products, so that damage to any of them makes it stale.
+    results, record = study.results, study.make_record(SUMMARY)
+    for name, each in results.records().items():
+        if name.startswith(f"{PRODUCTS}/"):
+            record["results"][name] = each["hash"]
+    with results.writing(SUMMARY, record) as path:
+        write_json(Path(str(path)), _summarise(study, product, masks.glacier))
+
+
+def _summarise(study: Study, product: xr.Dataset, ice: xr.DataArray) -> dict[str, Any]:
+    on_ice = product.where(ice)
+    area = study.grid.resolution.x**2 / SQUARE_METRES_PER_KM2
+    summary = {
+        "scenes": len(product.attrs["scenes"].split()),
+        "pairs": product.attrs["pairs"],
+        "area": round(float(ice.sum()) * area, 3),
+        "covered": round(float(on_ice.v.notnull().sum() / ice.sum()), 3),
+        "speed": round(float(on_ice.v.median()), 2),
+        "error": round(float(on_ice.v_error.median()), 2),
+        "gcos_goal": round(share_within(on_ice.v_error, GCOS_GOAL), 3),
+        "gcos_threshold": round(share_within(on_ice.v_error, GCOS_THRESHOLD), 3),
+        "synthetic": study.synthetic,
+        "flagged": round(float(np.mean(~is_trusted(product["flags"])[ice.values])), 3),
+        "verdict": product.attrs["verdict"],
+        "change": "" if product.attrs["verdict"] else product.attrs["change"],
+        "notes": " | ".join(product.attrs["notes"].splitlines()),
+        "solved_with": product.attrs.get("solved_with", ""),
+    }
+    if headline := find_headline(Field(product)):
+        means = {"mean_speed": headline.speed, "mean_error": headline.error}
+        summary |= {name: round(value, 3) for name, value in means.items()}
+        summary["trusted"] = round(headline.share, 3)
+    return summary

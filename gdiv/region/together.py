@@ -1,4 +1,4 @@
-"""Solve the glaciers of a group from its shared scenes, with connected ice as one stack.
+"""Solve connected glaciers as one stack, and cut each out with a verdict and a change of its own.
 
 Separate ice is solved separately, because a stack expects all of its ice to change alike.
 """
@@ -6,76 +6,34 @@ Separate ice is solved separately, because a stack expects all of its ice to cha
 from collections.abc import Sequence
 from functools import cached_property
 
-import pandas as pd
+import numpy as np
 import xarray as xr
 
-from gdiv.base.errors import SceneError, listed
-from gdiv.base.hashes import hash_values
-from gdiv.base.installation import code_hash
-from gdiv.base.parallel import load_in_task
+from gdiv.base.errors import listed
 from gdiv.jobs.outputs import Context
 from gdiv.jobs.solving import remove_checkpoints, solve_into, with_background
+from gdiv.maps.areas import SQUARE_METRES_PER_KM2
+from gdiv.maps.field import find_ice
+from gdiv.maps.flags import is_trusted
+from gdiv.maps.tiled import blank_of, list_maps
+from gdiv.maps.years import each_year
+from gdiv.pixels.arrays import Mask
 from gdiv.pixels.windows import within
-from gdiv.region.groups import ONE_DATE, Group
-from gdiv.region.member import cut_out
+from gdiv.region.groups import Group
 from gdiv.scenes.archive_cube import select_clear
 from gdiv.scenes.archive_stack import NO_ICE
-from gdiv.scenes.clouds import with_masks
-from gdiv.scenes.masks import make_masks
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.scenes.stac_items import is_synthetic
 from gdiv.stack.product import describe_problem
 from gdiv.stack.seasons import Timeline
-
-#: The inputs of a glacier on which its stack depends.
-INPUTS = ("glacier", "scenes", "outline", "stable ground", "moving ground", "elevation")
-
-
-class FetchedGroup(Group):
-    """A group whose pixels are fetched when the first of its glaciers needs them."""
-
-    @cached_property
-    def hash(self) -> str:
-        """Hash of gdiv and of the inputs of all glaciers, on which the choice of scenes depends."""
-        inputs = {key: list(map(site.hash_input, INPUTS)) for key, site in self.sites.items()}
-        return hash_values(code_hash(), inputs)
-
-    @cached_property
-    def _fetched(self) -> xr.Dataset | SceneError:
-        """The cube, or its error: a second attempt would lack the scenes that have failed."""
-        try:
-            self.scenes.screen(self.max_scenes)
-            self.scenes.fetch()
-            self.scenes.require_two_dates()
-        except SceneError as error:
-            return error
-        return self.scenes.open()
-
-    def open(self, keys: Sequence[str]) -> xr.Dataset:
-        """Open the scenes that show some glaciers as a lazy cube with masks."""
-        if isinstance(self._fetched, SceneError):
-            raise self._fetched
-        rows, columns = self.window(keys)
-        cube = self._fetched.isel(y=rows, x=columns)
-        if not cube.reflectance.size:
-            raise SceneError(ONE_DATE)
-        grid = self.scenes.grid[rows, columns]
-        ground = self.sites[keys[0]].read_stable_ground(grid)
-        moving = pd.concat([self.sites[key].read_moving_ground(grid) for key in keys])
-        masks = make_masks(self.outline(keys), grid, ground=ground, moving=moving)
-        masks.stable.values &= ~self.scenes.ice[rows, columns]
-        cube = with_masks(cube, masks)
-        shows_ice = (cube.reflectance[:, 0].notnull() & cube.glacier).any(("y", "x"))
-        cube = cube.isel(scene=load_in_task(shows_ice).values)
-        if len(set(cube.time.dt.date.values)) < 2:
-            raise SceneError(ONE_DATE)
-        return cube
+from gdiv.stack.statement import Errors, relative_to_speed, with_change
+from gdiv.stack.verdict import give_verdict, shows_motion, withhold_motion
 
 
 class Complex:
     """Connected glaciers of a group, which are solved when the first of them is needed."""
 
-    def __init__(self, group: FetchedGroup, keys: Sequence[str]) -> None:
+    def __init__(self, group: Group, keys: Sequence[str]) -> None:
         self.group = group
         self._keys = keys
         self._first = group.sites[keys[0]]  # its folder holds the solved blocks
@@ -127,3 +85,36 @@ class Complex:
     def remove_checkpoints(self) -> None:
         """Remove the solved blocks, once all glaciers are stored."""
         remove_checkpoints(self._first.folder)
+
+
+#: Attributes that `with_change` sets only where it has a value.
+RATES = ("relative_trend", "relative_trend_error", "summer_ratio", "summer_ratio_error")
+#: Attributes that hold only for all connected ice together, since months have no map.
+MONTHLY = ("month", "monthly_ratio", "monthly_ratio_error", "months")
+
+
+def cut_out(velocity: xr.Dataset, ice: Mask, summer: float) -> xr.Dataset:
+    """Remove all other ice from a stack, and judge the rest; a `summer` is a part of a year."""
+    own = velocity.compute().copy(deep=True)
+    other = find_ice(own) & ~ice
+    for name in list_maps(own):
+        own[name].values[..., other] = blank_of(own[name])
+    own = own if shows_motion(own) else withhold_motion(own)
+    errors = _bound_errors(own, ice)
+    notes = [f"on this glacier or those it touches, {n}" for n in own.attrs["notes"].splitlines()]
+    own.attrs = {name: value for name, value in own.attrs.items() if name not in RATES + MONTHLY}
+    own.attrs |= {"verdict": give_verdict(own, None), "notes": "\n".join(notes)}
+    pixel = abs(np.prod(own.rio.resolution())) / SQUARE_METRES_PER_KM2
+    return with_change(own, errors, summer, pixel * find_ice(own).sum())
+
+
+def _bound_errors(velocity: xr.Dataset, ice: Mask) -> Errors:
+    """Errors of change if those of the pixels do not cancel; those of all ice are too small."""
+    trusted = ice & is_trusted(velocity["flags"])
+    speed = velocity.v.values[trusted]
+
+    def relative(layer: xr.DataArray) -> float:
+        return relative_to_speed(layer.values[trusted], speed)
+
+    periods = np.array([relative(year.v_change_error) for year in each_year(velocity)])
+    return Errors(periods, relative(velocity.v_seasonal_error))

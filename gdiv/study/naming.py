@@ -8,7 +8,6 @@ import re
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime
-from difflib import get_close_matches
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -26,7 +25,6 @@ from gdiv.scenes.outlines import read_inventory
 from gdiv.scenes.rgi import InventoryError, UnreadInventoryError
 from gdiv.scenes.sources import resolve_source, split_source
 from gdiv.scenes.spelling import are_spelt_alike
-from gdiv.study.estimates import state_costs
 from gdiv.study.records import DESCRIPTION, Folder
 
 if TYPE_CHECKING:
@@ -88,24 +86,17 @@ def plan_by_name(
     request: Request, profile: Profile, found: "FoundGlacier | None" = None
 ) -> "GlacierPlan":
     """Find a glacier and its archive as ``gdiv glacier`` does, and state the choices and costs."""
-    from gdiv.jobs.glacier_plan import choose_glacier  # loads the inventory's libraries
+    from gdiv.jobs.glacier_plan import plan_glacier  # loads the inventory's libraries
 
+    glacier, source, years, season = request
+    profile = shorten_profile(profile)
     try:
-        plan = choose_glacier(
-            found or request.glacier, request.years, request.season, request.source, SCENES
-        )
+        return plan_glacier(found or glacier, years, season, source, SCENES, profile=profile)
     except UnreadInventoryError:
         raise
     except InventoryError as error:
-        keys = load_catalog().glaciers
-        close = get_close_matches(request.glacier, keys, 1)
-        hint = "".join(f" Did you mean {key!r}?" for key in close)
-        raise CatalogError(
-            f"no glacier {request.glacier!r} in the catalog; choose from: {', '.join(keys)}.{hint} "
-            f"As a place: {error}"
-        ) from None
-    state_costs(plan.scenes, plan.entry, SCENES, shorten_profile(profile))
-    return plan
+        unknown = load_catalog().suggest("glaciers", glacier)
+        raise CatalogError(f"{unknown} As a place: {error}") from None
 
 
 def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None:

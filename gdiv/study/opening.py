@@ -2,31 +2,31 @@
 
 import os
 import re
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
-from tqdm import tqdm
-
 from gdiv.base.cluster import connect
-from gdiv.base.errors import StudyError, not_writable, redacted
+from gdiv.base.errors import StudyError, listed, redacted
 from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import hash_parts, read_record, relative
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
+from gdiv.base.hashes import hash_values
 from gdiv.base.home import expand_home, expanding_home
 from gdiv.base.installation import OWN_CATALOG, shipped_path
 from gdiv.base.safe_writing import write_json
 from gdiv.catalog import CatalogError, Glacier, Source, load_catalog, own_catalog
+from gdiv.jobs.output_folder import holding
 from gdiv.jobs.replaced import Replaced
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.sources import default_source, resolve_source, split_source
-from gdiv.study import earlier, naming
+from gdiv.study import naming
 from gdiv.study.parameters import join_words
 from gdiv.study.records import DESCRIPTION, Folder
+from gdiv.study.results import EARLIER_RECORDS, RUN, list_earlier, with_stored_crs
 from gdiv.study.site import Site
-from gdiv.study.study import FIRST, RUNNER, Study, locking, read_runner
+from gdiv.study.study import FIRST, RUNNER, Study, read_runner
+from gdiv.twin.acquisitions import VERSION
 
 #: File with the arguments that open the study of a folder.
 ARGUMENTS = "study.json"
@@ -34,6 +34,8 @@ ARGUMENTS = "study.json"
 OWN_RUN = ".."
 #: Folder of the rendered scenes.
 TWIN = "twin"
+#: Option that names the folder of a run.
+WORKSPACE = "--workspace"
 
 
 @expanding_home
@@ -82,10 +84,8 @@ def open_study(
     >>> study.subject
     'synthetic valley glacier'
     """
-    glacier, source = read_glacier(glacier), join_words(source)
-    folder = choose_folder(glacier, profile, source, workspace, notebook)
-    chosen = load_catalog().pick("profiles", profile)
-    _check_format(folder)
+    request, folder = read_request(glacier, profile, source, workspace, notebook=notebook)
+    glacier, source, chosen = request.glacier, request.source, load_catalog().profiles[profile]
     site = find_site(glacier, source, folder)
     is_named = glacier not in load_catalog().glaciers
     if notebook and is_named and naming.has_changed(glacier, read_record(folder / DESCRIPTION)):
@@ -127,10 +127,9 @@ def begin_study(
     Study
         As from `gdiv.open_study`.
     """
-    request = naming.Request(read_glacier(glacier), *map(join_words, (source, years, season)))
-    folder = choose_folder(request.glacier, profile, request.source, workspace, FIRST)
+    request, folder = read_request(glacier, profile, source, workspace, years, season, FIRST)
     runner = read_runner(folder)
-    with holding(folder):
+    with nullcontext() if runner.folder else holding(folder, WORKSPACE):
         settle(request, profile, Folder(Replaced(folder, runner.overwrite, runner.place)))
     study = open_study(request.glacier, profile, request.source, folder, FIRST)
     if study.site.is_twin:
@@ -139,149 +138,64 @@ def begin_study(
     return study
 
 
-def read_glacier(glacier: Any) -> str:
-    """Read the parameter ``glacier``, which may be a position as a list of numbers."""
-    text = str(expand_home(join_words(glacier, ",")))
-    if not text.strip():
+def read_request(
+    glacier: Any,
+    profile: str,
+    source: Any,
+    workspace: str | Path,
+    years: Any = "",
+    season: Any = "",
+    notebook: str = "",
+) -> tuple[naming.Request, Path]:
+    """Read the parameters of a study, some of which may be lists, and choose its folder."""
+    glacier = str(expand_home(join_words(glacier, ",")))
+    if not glacier.strip():
         raise StudyError(
             "the parameter glacier is empty; give a name, an outline, or a key such as synthetic"
         )
-    return text
+    source, years, season = map(join_words, (source, years, season))
+    folder = choose_folder(glacier, profile, source, workspace, notebook)
+    if file := next(filter(Path.is_file, (folder, *folder.parents)), None):
+        raise StudyError(f"{file} is a file; name a folder for the run: {WORKSPACE} DIR")
 
+    # 1. In JupyterLab, no option names the catalog of an executed notebook.
+    is_reopened = notebook and str(workspace) == OWN_RUN and RUNNER not in os.environ
+    arguments = read_record(folder / ARGUMENTS) if is_reopened else {}
+    if arguments.get("catalog") and (folder / arguments["catalog"]).is_file() and not own_catalog():
+        os.environ[OWN_CATALOG] = str(folder / arguments["catalog"])
+    catalog = load_catalog()
+    catalog.pick("profiles", profile)
 
-def settle(request: naming.Request, profile: str, folder: Folder) -> Site:
-    """Make a locked folder that of a request, after checking that its study can begin."""
-    chosen = load_catalog().pick("profiles", profile)
-    _check_format(folder.path)
-    if request.glacier not in load_catalog().glaciers:
-        naming.describe_by_name(request, chosen, folder)
-    elif request.years or request.season:
-        raise StudyError(
-            f"{request.glacier} has its years and its season in the catalog; change them there, "
-            "or give the glacier by its name, its RGI identifier or its outline"
-        )
-    site = find_site(request.glacier, request.source, folder.path)
-    if not site.is_twin:  # which draws its own
-        site.require_outline()
-    site.read_stakes()  # a fault in the user's table must not wait for the last notebook
-    claim(request, profile, folder)
-    return site
+    # 2. A key may be in other letters. With its own seasons, or in a run by name, it is a name.
+    is_key = glacier in catalog.glaciers
+    is_named = not is_key and naming.is_same_glacier(glacier, read_record(folder / DESCRIPTION))
+    if not (is_key or is_named or years or season):
+        keys = {key.casefold(): key for key in catalog.glaciers}
+        glacier = keys.get(glacier.casefold(), glacier)
+        folder = choose_folder(glacier, profile, source, workspace, notebook)
 
-
-def claim(request: naming.Request, profile: str, folder: Folder) -> None:
-    """Set the results of an earlier release aside, and note the arguments that open the study."""
-    _check_format(folder.path)
-    if outputs := earlier.list_earlier(folder.path):
-        folder.set_aside([*outputs, *earlier.BOOKKEEPING])
-        print(f"the results of an earlier release are kept in {folder.replaced.place}")
-    catalog = own_catalog()
-    arguments = {
-        FORMAT_KEY: FORMAT,
-        "glacier": Path(request.glacier).name,
-        "profile": profile,
-        "source": naming.from_folder(request.source, folder.path),
-        "catalog": relative(catalog, folder.path) if catalog else "",
-    }
-    write_json(folder.path / ARGUMENTS, arguments)
-
-
-def _check_format(folder: Path) -> None:
-    for name in (ARGUMENTS, earlier.RUN):
+    # 3. Another glacier in an executed notebook gets a folder beside that run.
+    if (owner := arguments.get("glacier", glacier)) != glacier and not is_named:
+        folder = folder.with_name(_name_run(glacier, profile, source))
+        print(f"this notebook belongs to the run of {owner}, so {glacier} runs in {folder}")
+    for name in (ARGUMENTS, RUN):
         check_format(read_record(folder / name).get(FORMAT_KEY), folder)
-
-
-def find_site(glacier: str, source: str, folder: Path) -> Site:
-    """Resolve a key of the catalog, or read the description of another glacier from its folder."""
-    catalog, source = load_catalog(), naming.to_folder(source, Path.cwd())
-    if glacier in catalog.glaciers:
-        entry = earlier.with_stored_crs(catalog.glaciers[glacier], folder)
-        archive = resolve_source(source or default_source(entry))
-        if archive.kind == "twin":
-            _check_twin(glacier, entry)
-            return Site(glacier, entry, archive, folder, folder / TWIN)
-        beside = Path(archive.path).parent if archive.path else folder
-        return Site(glacier, entry, archive, folder, beside)
-
-    description = read_record(folder / DESCRIPTION)
-    if not naming.is_same_glacier(glacier, description):
-        try:
-            catalog.pick("glaciers", glacier)
-        except CatalogError as error:
-            raise CatalogError(f"{error} For any other glacier, run notebook 01 first.") from None
-    if "archive" in description:
-        archive = resolve_source(source or naming.to_folder(description["archive"], folder))
-    else:  # an earlier release has copied the scenes
-        copied = {"path": str(folder / naming.BESIDE / "items.json")}
-        archive = Source.model_validate(description["source"] | copied)
-    entry = Glacier.model_validate(description["glacier"])
-    return Site(glacier, entry, archive, folder, folder / naming.BESIDE)
-
-
-def _check_twin(glacier: str, entry: Glacier) -> None:
-    """Raise a CatalogError unless the twin renders every season year that is compared."""
-    if entry.twin is None:
-        with_twin = [name for name, other in load_catalog().glaciers.items() if other.twin]
-        raise CatalogError(
-            f"{glacier} has no twin description; choose one of {', '.join(with_twin)}, "
-            f"or a source of real scenes"
-        )
-    rendered = entry.twin.years
-    lacking = sorted(set(entry.years.seasons) - set(rendered))
-    if lacking:
-        raise CatalogError(
-            f"{glacier} compares the season years {', '.join(map(str, lacking))}, which its twin "
-            f"does not render; it renders {', '.join(map(str, rendered))}; choose among these, or "
-            "name a --source"
-        )
-
-
-def render_scenes(study: Study) -> None:
-    """Render the scenes of a twin, unless its folder has them undamaged; a killed call resumes."""
-    from gdiv.twin.rendering import is_rendered, render_twin  # loads a compiler
-
-    glacier, usable, seed = study.glacier, study.setting("usable_scenes"), study.setting("seed")
-    grid = study_grid(glacier.bbox, glacier.crs)
-    is_current = is_rendered(glacier, grid, usable, study.site.beside, seed)
-    if is_current and not study.results.find_damage(TWIN):
-        study.results.note(TWIN, study.make_record(TWIN))
-        return
-    with (
-        study.writing(TWIN, resume=True) as draft,
-        tqdm(desc="rendering the twin", unit="scene", file=sys.stdout) as bar,
-    ):
-
-        def advance(done: int, total: int) -> None:
-            bar.total = total
-            bar.update(done - bar.n)
-
-        render_twin(glacier, grid, usable, draft, seed, advance)
+    return naming.Request(glacier, source, years, season), folder
 
 
 def choose_folder(
     glacier: str, profile: str, source: str, workspace: str | Path, notebook: str = ""
 ) -> Path:
-    """Choose the folder of a run. Another glacier in an executed notebook gets one beside it."""
-    if not workspace:
-        here = Path.cwd()
-        is_shipped = notebook and here == shipped_path("notebooks")  # it joins `make study`
-        runs = (here.parent if is_shipped else here) / "runs"
-        return (runs / name_run(glacier, profile, source)).resolve()
-    folder = Path(join_words(workspace)).resolve()
-    if notebook and str(workspace) == OWN_RUN and RUNNER not in os.environ:
-        arguments = read_record(folder / ARGUMENTS)
-        catalog = folder / arguments.get("catalog", "")
-        if catalog.is_file() and not own_catalog():  # JupyterLab has no option --catalog
-            os.environ[OWN_CATALOG] = str(catalog)
-        owner = arguments.get("glacier", glacier)
-        is_named = glacier not in load_catalog().glaciers
-        is_alike = is_named and naming.is_same_glacier(glacier, read_record(folder / DESCRIPTION))
-        if owner != glacier and not is_alike:
-            folder = folder.with_name(name_run(glacier, profile, source))
-            print(f"this notebook belongs to the run of {owner}, so {glacier} runs in {folder}")
-    return folder
+    """Choose the folder of a run: the `workspace`, or else one below ``runs``."""
+    if workspace:
+        return Path(join_words(workspace)).resolve()
+    here = Path.cwd()
+    is_shipped = notebook and here == shipped_path("notebooks")  # it joins `make study`
+    runs = (here.parent if is_shipped else here) / "runs"
+    return (runs / _name_run(glacier, profile, source)).resolve()
 
 
-def name_run(glacier: str, profile: str, source: str) -> str:
+def _name_run(glacier: str, profile: str, source: str) -> str:
     """Name a folder ``GLACIER-PROFILE[-SOURCE]``; a STAC API by its host, a file by its folder."""
     _, location = split_source(source)
     if not location:
@@ -301,29 +215,84 @@ def name_run(glacier: str, profile: str, source: str) -> str:
     return f"{glacier}-{profile}{label}"
 
 
-@contextmanager
-def holding(folder: Path) -> Iterator[None]:
-    """Create the folder of a run and lock it; a refused request leaves no empty one."""
-    if "{" in str(folder) or "}" in str(folder):  # papermill interprets braces as parameters
+def settle(request: naming.Request, profile: str, folder: Folder) -> None:
+    """Make a locked folder that of a request, after checking that its study can begin."""
+    if request.glacier not in load_catalog().glaciers:
+        naming.describe_by_name(request, load_catalog().profiles[profile], folder)
+    elif request.years or request.season:
         raise StudyError(
-            f"the workspace {folder} has a brace in its path; choose another: --workspace DIR"
+            f"{request.glacier} has its years and its season in the catalog; change them there, "
+            "or give the glacier by its name, its RGI identifier or its outline"
         )
-    try:
-        is_new = not folder.exists()
-        folder.mkdir(parents=True, exist_ok=True)
-        probe = folder / f".writable-{os.getpid()}"
-        probe.touch()
-        probe.unlink()
-    except (FileExistsError, NotADirectoryError):
-        raise StudyError(
-            f"the workspace {folder} is a file, or is inside one; name a folder: --workspace DIR"
-        ) from None
-    except OSError as error:
-        raise not_writable(folder, error) from None
-    try:
-        with locking(folder):
-            yield
-    finally:
-        with suppress(OSError):  # it has files
-            if is_new:
-                folder.rmdir()
+    site = find_site(request.glacier, request.source, folder.path)
+    if not site.is_twin:  # which draws its own
+        site.require_outline()
+    site.read_stakes()  # a fault in the user's table must not wait for the last notebook
+    claim(request, profile, folder)
+
+
+def claim(request: naming.Request, profile: str, folder: Folder) -> None:
+    """Set the results of an earlier release aside, and note the arguments that open the study."""
+    if outputs := list_earlier(folder.path):
+        folder.set_aside([*outputs, *EARLIER_RECORDS])
+        print(f"the results of an earlier release are kept in {folder.replaced.place}")
+    catalog = own_catalog()
+    arguments = {
+        FORMAT_KEY: FORMAT,
+        "glacier": Path(request.glacier).name,
+        "profile": profile,
+        "source": naming.from_folder(request.source, folder.path),
+        "catalog": relative(catalog, folder.path) if catalog else "",
+    }
+    write_json(folder.path / ARGUMENTS, arguments)
+
+
+def find_site(glacier: str, source: str, folder: Path) -> Site:
+    """Resolve a key of the catalog, or read the description of another glacier from its folder."""
+    catalog, source = load_catalog(), naming.to_folder(source, Path.cwd())
+    if glacier in catalog.glaciers:
+        entry = with_stored_crs(catalog.glaciers[glacier], folder)
+        archive = resolve_source(source or default_source(entry))
+        if archive.kind == "twin":
+            _check_twin(glacier, entry)
+            return Site(glacier, entry, archive, folder, folder / TWIN)
+        beside = Path(archive.path).parent if archive.path else folder
+        return Site(glacier, entry, archive, folder, beside)
+
+    description = read_record(folder / DESCRIPTION)
+    if not naming.is_same_glacier(glacier, description):
+        raise CatalogError(
+            f"{catalog.suggest('glaciers', glacier)} For any other, run notebook 01."
+        )
+    if "archive" in description:
+        archive = resolve_source(source or naming.to_folder(description["archive"], folder))
+    else:  # an earlier release has copied the scenes
+        copied = {"path": str(folder / naming.BESIDE / "items.json")}
+        archive = Source.model_validate(description["source"] | copied)
+    entry = Glacier.model_validate(description["glacier"])
+    return Site(glacier, entry, archive, folder, folder / naming.BESIDE)
+
+
+def _check_twin(glacier: str, entry: Glacier) -> None:
+    """Raise a CatalogError unless the twin renders every season year that is compared."""
+    if entry.twin is None:
+        raise CatalogError(f"{glacier} has no twin description; choose a source of real scenes")
+    if lacking := sorted(set(entry.years.seasons) - set(entry.twin.years)):
+        raise CatalogError(
+            f"{glacier} compares the season years {listed(lacking)}, which its twin does not "
+            f"render; choose among {listed(entry.twin.years)}, or name a --source"
+        )
+
+
+def render_scenes(study: Study) -> None:
+    """Render the scenes of a twin, unless its folder has them undamaged."""
+    from gdiv.twin.rendering import render_twin  # loads a compiler
+
+    glacier, usable, seed = study.glacier, study.setting("usable_scenes"), study.setting("seed")
+    recipe = hash_values(VERSION, glacier.model_dump(), usable, seed)
+    record = study.make_record(TWIN) | {"recipe": recipe}
+    if study.results.record(TWIN).get("recipe") == recipe and not study.results.find_damage(TWIN):
+        study.results.note(TWIN, record)
+        return
+    with study.writing(TWIN, record=record) as draft:
+        render_twin(glacier, study_grid(glacier.bbox, glacier.crs), usable, draft, seed)

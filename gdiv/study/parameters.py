@@ -5,8 +5,10 @@ from typing import Annotated, Any
 
 from pydantic import Field, NonNegativeInt, TypeAdapter, ValidationError
 
-from gdiv.base.errors import StudyError
+from gdiv.base.errors import StudyError, requires
+from gdiv.base.parallel import count_cores
 from gdiv.catalog import Chain, Profile
+from gdiv.jobs.costs import describe_training, estimate_training
 
 #: Keys of a profile whose parameter has another name.
 RENAMED = {"steps": "train_steps"}
@@ -21,6 +23,8 @@ OTHERS: dict[str, Any] = {
 }
 #: Annotations of a user's own parameters to which text is converted.
 DECLARED = {"bool": bool, "int": int, "float": float}
+#: Longest training that starts on a CPU without being asked for, seconds.
+MAX_CPU_SECONDS = 3600.0
 
 
 def check_parameter(name: str, given: Any, declared: str = "") -> Any:
@@ -54,6 +58,26 @@ def change_profile(profile: Profile, given: Mapping[str, Any]) -> Profile:
         if key in Profile.model_fields and checked is not None:
             changes[key] = checked
     return profile.model_copy(update=changes)
+
+
+def is_long(profile: Profile) -> bool:
+    """Check whether the trainings of a profile would need consent on a CPU."""
+    return estimate_training(profile, count_cores()) > MAX_CPU_SECONDS
+
+
+def choose_training_device(profile: Profile, train_on_cpu: bool) -> str:
+    """Choose a GPU if there is one; a training of over an hour on a CPU must be asked for."""
+    with requires("train", "training"):
+        from gdiv.raft.device import choose_device
+    device = choose_device()
+    if device == "cpu" and not train_on_cpu and is_long(profile):
+        raise StudyError(
+            f"PyTorch has no GPU to use, and this profile trains {describe_training(profile)}. "
+            "To accept that, add --train-on-cpu (in a notebook or Python: train_on_cpu=True). "
+            "Otherwise use a GPU with a build of PyTorch that supports it, or a profile with "
+            "fewer train_steps or joint_steps"
+        )
+    return device
 
 
 def join_words(value: Any, separator: str = " ") -> str:

@@ -4,6 +4,7 @@ import html
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -63,7 +64,7 @@ def publish_maps(study: Study, maps: Mapping[str, xr.Dataset], packed: bool = Fa
         return_freed_memory()
         product = _with_provenance(study, method, velocity)
         identifier = f"{key_of(study.site.glacier.label)}-{method}"
-        with _publishing(study, f"products/{FOLDERS.get(method, method)}") as replaced:
+        with publishing(study, f"products/{FOLDERS.get(method, method)}") as replaced:
             if method == "stack":
                 write_stack(*_describe_stack(study, product), replaced, identifier)
             else:
@@ -92,16 +93,20 @@ def _describe_stack(study: Study, stack: xr.Dataset) -> tuple[Solved, Context]:
     else:
         solved = Solved.of(stack, masks.stable)
     surveys = compare_with_surveys(stack, study.stakes(), crs=study.glacier.crs)
-    scenes = study.open("scenes")
-    unused = scenes[scenes.offset.isna()]
-    context = Context(
+    context = replace(describe_study(study, stack), stakes=None if surveys.empty else surveys)
+    cube = study.open("all-scenes").assign(glacier=masks.glacier.variable)
+    return solved, with_images(context, cube, solved)
+
+
+def describe_study(study: Study, stack: xr.Dataset) -> Context:
+    """Collect the name, the credits and the unused scenes for the report of a stack."""
+    scenes, used = study.open("scenes"), f" {stack.attrs['scenes']} "
+    unused = scenes[[f" {name} " not in used for name in scenes.id]]  # an id may have a space
+    return Context(
         name=study.subject,
-        stakes=None if surveys.empty else surveys,
         left_out=list(zip(unused.id, unused.reason, strict=True)),
         credits=[f"Scenes: {study.site.source.label} ({study.site.source.licence})", study.note],
     )
-    cube = study.open("all-scenes").assign(glacier=masks.glacier.variable)
-    return solved, with_images(context, cube, solved)
 
 
 def _plan_files(product: xr.Dataset, identifier: str, packed: bool) -> dict[str, Content]:
@@ -117,7 +122,7 @@ def _plan_files(product: xr.Dataset, identifier: str, packed: bool) -> dict[str,
 
 
 @contextmanager
-def _publishing(study: Study, subfolder: str) -> Iterator[Replaced]:
+def publishing(study: Study, subfolder: str) -> Iterator[Replaced]:
     """Let a block write an output folder, and record each of its files as a result."""
     (study.folder / subfolder).mkdir(parents=True, exist_ok=True)
     with locking(study.folder):

@@ -1,4 +1,8 @@
-"""Write and read each kind of result, in one format."""
+"""Write and read each kind of result, and open what earlier releases have stored.
+
+Migrations only add, and only in memory; no file is changed. Format 1 needs none: what it lacks is
+optional. Format 0 is recognised by its content, because one run may hold several formats.
+"""
 
 import json
 import math
@@ -9,6 +13,7 @@ from typing import Any
 import geopandas as gpd
 import numpy as np
 import pandas as pd
+import pyproj
 import xarray as xr
 from tqdm import tqdm
 from zarr.codecs import BloscCodec, Crc32cCodec
@@ -16,7 +21,8 @@ from zarr.codecs import BloscCodec, Crc32cCodec
 from gdiv.base.errors import StudyError, redacted, requires
 from gdiv.base.escaping import read_csv, write_csv
 from gdiv.base.files import ZARR_ROOT, Location, read_record, relative
-from gdiv.base.formats import FORMAT, FORMAT_KEY
+from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
+from gdiv.base.hashes import Measure
 from gdiv.base.parallel import (
     count_threads,
     return_freed_memory,
@@ -24,9 +30,12 @@ from gdiv.base.parallel import (
     single_blas_thread,
 )
 from gdiv.base.safe_writing import remove, write_json, write_shapes
+from gdiv.catalog import Glacier
+from gdiv.jobs.output_folder import read_sealed
+from gdiv.maps.products import speed
+from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING
 from gdiv.scenes.stac_items import Item, dictionary
-from gdiv.study.earlier import migrate
-from gdiv.study.storage import zarr_target
+from gdiv.study.records import zarr_target
 
 #: Suffixes of the kinds of result, in the order in which they are looked for.
 SUFFIXES = (".zarr", ".csv", ".safetensors", ".json", ".geojson")
@@ -181,3 +190,67 @@ def _without_secrets(value: Any) -> Any:
     if isinstance(value, list):
         return [_without_secrets(each) for each in value]
     return redacted(value) if isinstance(value, str) and "://" in value else value
+
+
+#: Files in which releases up to 0.7.0 listed the outputs of all notebooks.
+RUN, SPARE = "run.json", "run.spare.json"
+#: These and their other records.
+EARLIER_RECORDS = ("claims.json", "data/inputs", SPARE, RUN)
+#: Today's names of the columns of format 0, by table.
+COLUMNS = {"scores": {"coverage": "valid"}, "validation": {"coverage": "valid"}}
+
+
+def list_earlier(folder: Path) -> dict[str, Measure]:
+    """List the outputs of an earlier release with their measures, which formats 0 and 1 lack."""
+    run = read_sealed(folder / RUN) or read_sealed(folder / SPARE)
+    steps = [step for step in run.values() if isinstance(step, dict)]
+    outputs: dict[str, Measure] = {name: [] for step in steps for name in step.get("outputs", [])}
+    outputs |= {name: each for step in steps for name, each in step.get("measures", {}).items()}
+    return {name: each for name, each in outputs.items() if _is_below(folder, name)}
+
+
+def _is_below(folder: Path, name: str) -> bool:
+    return folder.resolve() in (folder / name).resolve().parents
+
+
+def with_stored_crs(glacier: Glacier, folder: Path) -> Glacier:
+    """Give a glacier the projection of an earlier release's results, if the catalog's differs."""
+    for mapping in (GRID_MAPPING, ITSLIVE_MAPPING) if (folder / RUN).exists() else ():
+        metadata = read_record(folder / "data" / "masks.zarr" / mapping / ZARR_ROOT)
+        wkt = metadata.get("attributes", {}).get("crs_wkt")
+        if wkt and pyproj.CRS(wkt) != pyproj.CRS(glacier.crs):
+            epsg = pyproj.CRS(wkt).to_epsg()
+            return glacier.model_copy(update={"epsg": epsg, "wkt": None if epsg else wkt})
+    return glacier
+
+
+def migrate(name: str, value: Any) -> Any:
+    """Add what today's functions need to a result; raise a FormatError if its format is newer."""
+    if isinstance(value, pd.DataFrame):
+        renamed = COLUMNS.get(name, {}).items()
+        lacking = {new: value[old] for old, new in renamed if old in value and new not in value}
+        return value.assign(**lacking)
+    if not isinstance(value, xr.Dataset):
+        return value
+    check_format(value.attrs.get(FORMAT_KEY), f"the result {name!r}")
+    if ITSLIVE_MAPPING in value and GRID_MAPPING not in value:
+        value = value.assign({GRID_MAPPING: value[ITSLIVE_MAPPING].variable})
+        if {"vx", "vy"} <= set(value) and "v" not in value:
+            value["v"] = speed(value)
+    if "scene_ids" in value.attrs and "snow" in value and "water" not in value:
+        value = value.assign(water=xr.zeros_like(value.snow).assign_attrs(long_name="not recorded"))
+    if "reference_ids" in value.attrs and "nmad_x" in value and "reference" not in value.coords:
+        value = _complete_displacement(value)
+    return value
+
+
+def _complete_displacement(displacement: xr.Dataset) -> xr.Dataset:
+    """Add the scenes of each pair, and the errors of format 0: the noise of stable ground."""
+    for image in ("reference", "secondary"):
+        ids = np.array(displacement.attrs[f"{image}_ids"], np.dtypes.StringDType())
+        displacement = displacement.assign_coords({image: ("pair", ids[displacement.pair.values])})
+    for component, axis in (("u", "x"), ("v", "y")):
+        sigma = xr.zeros_like(displacement[component]) + displacement[f"nmad_{axis}"]
+        sigma.attrs = {"units": "pixel", "long_name": f"noise of {component} on stable ground"}
+        displacement[f"sigma_{component}"] = sigma
+    return displacement

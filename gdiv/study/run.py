@@ -4,7 +4,6 @@ import json
 import time
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -18,16 +17,23 @@ from gdiv.base.installation import OWN_CATALOG, code_hash, environment, shipped_
 from gdiv.base.parallel import return_freed_memory
 from gdiv.base.safe_writing import write_result
 from gdiv.catalog import load_catalog, own_catalog
+from gdiv.jobs import costs
+from gdiv.jobs.output_folder import holding
 from gdiv.jobs.replaced import Replaced
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.archive_stack import UNREADABLE, ArchiveStack
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.choose import most_scenes_of
-from gdiv.study import estimates, naming, opening
+from gdiv.study import naming, opening
 from gdiv.study.executed import DECLARATION, adapt_links, trust_notebook
-from gdiv.study.parameters import change_profile, check_parameter, join_words
-from gdiv.study.records import UNFINISHED, Folder, Record, remove_empty_folders
-from gdiv.study.storage import choose_storage
+from gdiv.study.parameters import (
+    change_profile,
+    check_parameter,
+    choose_training_device,
+    is_long,
+    join_words,
+)
+from gdiv.study.records import UNFINISHED, Folder, Record, choose_storage, remove_empty_folders
 from gdiv.study.study import FIRST, READ, RUNNER, Runner, Study
 
 #: Parameters of every notebook; the command has an option for each.
@@ -103,10 +109,10 @@ def run_study(
     every = list_notebooks(Path(notebooks or shipped_path("notebooks")))
     chosen = _choose(every, only)
     given = _check_parameters((parameters or {}) | ({ON_CPU: True} if train_on_cpu else {}), every)
-    texts = map(join_words, (source, given.get("years"), given.get("season")))
-    request = naming.Request(opening.read_glacier(glacier), *texts)
-    folder = opening.choose_folder(request.glacier, profile, request.source, workspace)
-    load_catalog().pick("profiles", profile)
+    years, season = given.get("years"), given.get("season")
+    request, folder = opening.read_request(glacier, profile, source, workspace, years, season)
+    if "{" in str(folder) or "}" in str(folder):  # papermill interprets braces as parameters
+        raise StudyError(f"the path {folder} has a brace; name another folder: --workspace DIR")
     if any(path.parent.resolve() == folder / "notebooks" for path in every.values()):
         raise StudyError(
             f"the executed copies would replace the notebooks in {folder / 'notebooks'}; copy "
@@ -115,7 +121,7 @@ def run_study(
 
     catalog = own_catalog()  # with its full path, since kernels start in the run's folder
     with (
-        opening.holding(folder),
+        holding(folder, opening.WORKSPACE),
         use_cluster(cluster),
         environment(**{OWN_CATALOG: str(catalog) if catalog else None}),
     ):
@@ -208,46 +214,23 @@ def _require_patience(study: Study, given: dict[str, Any], trainings: list["_Ste
     pending = [step.number for step in trainings if step.reason]
     omitted = {name: 1 for number, name in TRAINING.items() if number not in pending}
     profile = change_profile(study.profile, given | omitted)
-    if estimates.estimate_trainings(profile) > estimates.MAX_CPU_SECONDS:
-        device = estimates.choose_training_device(profile, given.get(ON_CPU, False))
-        where = (
-            estimates.describe_training(profile) if device == "cpu" else f"on the GPU ({device})"
-        )
-        print(f"training: {where}")
+    if is_long(profile):
+        device = choose_training_device(profile, given.get(ON_CPU, False))
+        print("training:", costs.describe_training(profile) if device == "cpu" else f"on {device}")
 
 
-@dataclass(frozen=True)
 class _Step:
     """One notebook of a run. Its executed copy is a result, made of all that it reads and saves."""
 
-    study: Study
-    path: Path
-    request: naming.Request
-    given: dict[str, Any]
-    is_forced: bool
-
-    @property
-    def number(self) -> str:
-        return self.path.name[:2]
-
-    @property
-    def name(self) -> str:
-        return f"notebooks/{self.path.name}"
-
-    @property
-    def own(self) -> dict[str, Any]:
-        """The parameters that were given for this notebook."""
-        names = _list_parameters(self.path)
-        return {name: value for name, value in self.given.items() if name in names}
-
-    @property
-    def settings(self) -> dict[str, str]:
-        """Those of them that change its results, as text."""
-        return {name: join_words(value) for name, value in self.own.items() if name != ON_CPU}
-
-    @property
-    def code(self) -> str:
-        return hash_values(code_hash(), _read_cells(self.path), self.settings)
+    def __init__(
+        self, study: Study, path: Path, request: naming.Request, given: dict[str, Any], force: bool
+    ) -> None:
+        self.study, self.path, self.request, self.is_forced = study, path, request, force
+        self.number, self.name = path.name[:2], f"notebooks/{path.name}"
+        #: The parameters that were given for this notebook, and as text those that change results.
+        self.own = {name: given[name] for name in _list_parameters(path) if name in given}
+        self.settings = {n: join_words(value) for n, value in self.own.items() if n != ON_CPU}
+        self.code = hash_values(code_hash(), _read_cells(path), self.settings)
 
     @property
     def reason(self) -> str:
@@ -339,12 +322,12 @@ class _Step:
 
 def plan_study(glacier: str, profile: str = "demo", source: str = "") -> None:
     """Print the scenes of a study, and its download, disk, memory and time; no pixel is read."""
-    catalog = load_catalog()
-    chosen = catalog.pick("profiles", profile)
-    if glacier not in catalog.glaciers:
-        naming.plan_by_name(naming.Request(glacier, source), chosen)
+    request, folder = opening.read_request(glacier, profile, source, "")
+    chosen = load_catalog().profiles[profile]
+    if request.glacier not in load_catalog().glaciers:
+        naming.plan_by_name(request, chosen)
         return
-    site = opening.find_site(glacier, source, opening.choose_folder(glacier, profile, source, ""))
+    site = opening.find_site(request.glacier, source, folder)
     if site.is_twin:
         raise StudyError(
             f"the scenes of {glacier} are rendered, so there is nothing to search; name a real "
@@ -355,7 +338,7 @@ def plan_study(glacier: str, profile: str = "demo", source: str = "") -> None:
     scenes = ArchiveStack(items, site.source, site.glacier, grid, site.guess_ice(grid))
     table = scenes.table.assign(date=scenes.table.date.dt.strftime("%Y-%m-%d"))
     print(table[["date", "id", "orbit", "cloud_cover", "verdict", "reason"]].to_string(index=False))
-    estimates.state_costs(scenes, site.glacier, most_scenes_of(site.source), chosen)
+    costs.state_costs(scenes, site.glacier, most_scenes_of(site.source), chosen)
 
 
 def copy_notebooks(folder: Path) -> None:

@@ -6,6 +6,7 @@ It notes the hash of whatever it hands out, and records these hashes with whatev
 import json
 import os
 import warnings
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import cached_property
@@ -30,15 +31,17 @@ from gdiv.base.parallel import count_cores
 from gdiv.base.safe_writing import locked, write_json
 from gdiv.catalog import Chain, Glacier, Pairing, Profile, Source, read_stored_chain
 from gdiv.checks.sites import select_sites
+from gdiv.jobs import costs
 from gdiv.jobs.replaced import Replaced
 from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import MAX_SCENES
 from gdiv.scenes.fetch import LEAVE_OUT
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING, with_crs
 from gdiv.scenes.item_files import make_links_absolute
 from gdiv.scenes.masks import ice_window
 from gdiv.scenes.rasters import DamageError
-from gdiv.scenes.stac_items import MARKS, is_synthetic
-from gdiv.study import estimates, parameters, results
+from gdiv.scenes.stac_items import MARKS, dictionary, is_synthetic
+from gdiv.study import parameters, results
 from gdiv.study.records import UNFINISHED, Folder, Record
 from gdiv.study.site import Site
 
@@ -221,12 +224,9 @@ class Study:
         gdiv.catalog.Chain
             The steps.
         """
-        steps = (
-            self.setting("chain")
-            if labels is None
-            else read_stored_chain(labels.attrs[STATED_CHAIN])
-        )
-        return parameters.change_chain(steps, given)
+        if labels is None:
+            return parameters.change_chain(self.setting("chain"), given)
+        return parameters.change_chain(read_stored_chain(labels.attrs[STATED_CHAIN]), given)
 
     def paired_by(self, pairing: str) -> Glacier:
         """Give the glacier a rule of pairing.
@@ -261,9 +261,13 @@ class Study:
         A study that exceeds the memory or the disk is refused here, before its download.
         """
         self.use("outline", "stable ground", "moving ground", "elevation")
-        estimates.require_memory(self.grid.width * self.grid.height)
+        costs.require_memory(self.grid.width * self.grid.height)
         masks = self.site.read_masks(self.grid)
-        estimates.require_disk(self.folder, masks, self.open("items"), self.max_scenes)
+        dates = (dictionary(item.get("properties")).get("datetime") for item in self.open("items"))
+        years = Counter(str(date)[:4] for date in dates)
+        scenes = sum(min(count, self.max_scenes or MAX_SCENES) for count in years.values())
+        needed = costs.estimate_study_bytes(int(masks.glacier.sum()), scenes, len(years))
+        costs.require_disk(self.folder, needed)
         elevation = self.site.read_elevation(self.grid, self.synthetic)
         return masks if elevation is None else masks.assign(elevation=(("y", "x"), elevation))
 
@@ -283,8 +287,8 @@ class Study:
     def sample(self) -> dict[str, slice]:
         """Choose the pixels of experiments, for ``isel``: all, or a square of a large glacier."""
         ice = self.open("masks").glacier.values
-        is_large = ice.size > estimates.LARGE
-        return ice_window(ice, estimates.SAMPLE_SIDE if is_large else max(ice.shape))
+        is_large = ice.size > costs.LARGE
+        return ice_window(ice, costs.SAMPLE_SIDE if is_large else max(ice.shape))
 
     # Computing
 
@@ -304,7 +308,9 @@ class Study:
             The device.
         """
         profile = parameters.change_profile(self.profile, given)
-        return estimates.choose_training_device(profile, self.setting("train_on_cpu", train_on_cpu))
+        return parameters.choose_training_device(
+            profile, self.setting("train_on_cpu", train_on_cpu)
+        )
 
     def checkpoint(self, name: str) -> Path:
         """Name the file from which a training resumes."""
@@ -322,7 +328,7 @@ class Study:
         """Give Dask no more threads than the chunks of a large glacier leave memory for."""
         if self.notebook <= FIRST or "DASK_NUM_WORKERS" in os.environ or not self._find("outlined"):
             return
-        threads = estimates.count_study_threads(self.open("outlined").glacier.size)
+        threads = costs.count_study_threads(self.open("outlined").glacier.size)
         if threads < count_cores():
             dask.config.set(num_workers=threads)
 

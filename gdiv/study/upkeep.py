@@ -16,10 +16,21 @@ from gdiv.base.safe_writing import LOCK, PART, locked, remove
 from gdiv.jobs.output_folder import CHECKSUMS, read_sealed
 from gdiv.jobs.replaced import REPLACED, Replaced
 from gdiv.stack.checkpoints import CHECKPOINTS as BLOCKS
-from gdiv.study import earlier, naming
+from gdiv.study import naming
 from gdiv.study.opening import ARGUMENTS, open_study
-from gdiv.study.records import DESCRIPTION, RECORDS, UNFINISHED, Folder, remove_empty_folders
-from gdiv.study.storage import OWNER, STORAGE, choose_storage, open_storage, zarr_target
+from gdiv.study.records import (
+    DESCRIPTION,
+    OWNER,
+    RECORDS,
+    STORAGE,
+    UNFINISHED,
+    Folder,
+    choose_storage,
+    open_storage,
+    remove_empty_folders,
+    zarr_target,
+)
+from gdiv.study.results import EARLIER_RECORDS, SPARE, list_earlier
 from gdiv.study.study import CHECKPOINTS, MAKERS
 
 #: What has no record of its own.
@@ -32,16 +43,16 @@ CHECKPOINT = re.compile(rf"(raft|joint)(-replaced(-\d+)?\.safetensors|\.safetens
 
 def is_study(folder: Path) -> bool:
     """Recognise the folder of a study of any release."""
-    has_records = Folder(Replaced(folder)).records() or earlier.list_earlier(folder)
+    has_records = Folder(Replaced(folder)).records() or list_earlier(folder)
     has_arguments = {"glacier", "profile", "catalog"} <= read_record(folder / ARGUMENTS).keys()
-    return bool(has_records or has_arguments or (folder / earlier.SPARE).exists())
+    return bool(has_records or has_arguments or (folder / SPARE).exists())
 
 
 def check_study(folder: Path) -> dict[str, str]:
     """Read every result, and name its fault: empty, its damage, or why it is out of date."""
     choose_storage(folder)  # raises if it cannot be used
     results, faults = _open_folder(folder), {}
-    for name, recorded in earlier.list_earlier(folder).items():
+    for name, recorded in list_earlier(folder).items():
         path = results.locate(name)
         if recorded or name.startswith("data/"):
             damage = describe_damage(path, recorded, is_thorough=True)
@@ -109,7 +120,7 @@ def clean_study(folder: Path) -> list[str]:
 
 def _remove_results(folder: Path) -> None:
     """Remove gdiv's own files. The records go last, so that a killed call can be repeated."""
-    results, outputs = Folder(Replaced(folder)), earlier.list_earlier(folder)
+    results, outputs = Folder(Replaced(folder)), list_earlier(folder)
     records = results.records()
 
     # 1. Results that are as they were written.
@@ -134,7 +145,7 @@ def _remove_results(folder: Path) -> None:
 
     # 3. Records. A store that has a dataset of the user stays that of this folder.
     _release_storage(folder)
-    for name in (*(earlier.BOOKKEEPING if outputs else ()), *BOOKKEEPING):
+    for name in (*(EARLIER_RECORDS if outputs else ()), *BOOKKEEPING):
         remove(folder / name)
     for name in records:
         remove(folder / RECORDS / f"{name}.json")

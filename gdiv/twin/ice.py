@@ -22,7 +22,7 @@ from scipy.spatial import cKDTree
 from gdiv.catalog import Branch, Glacier, TwinDescription
 from gdiv.pixels.arrays import Component, Image, Mask, Points, Series
 from gdiv.pixels.compilation import compile_kernel, inline_kernel
-from gdiv.twin.acquisitions import ICE_KEY, require_description, require_epsg
+from gdiv.twin.acquisitions import ICE_KEY, twin_of
 
 #: Depth-averaged velocity relative to surface velocity, between 0.8 for pure deformation and 1 for
 #: pure sliding.
@@ -49,8 +49,7 @@ MIN_PROFILE = 0.15  # of the centreline's speed, so that ice at a margin has a f
 MIN_TRAVEL_SPEED = 1  # m/yr, so that the travel time down a centreline is finite
 # The outline widens and narrows along the centreline, since natural margins are not smooth:
 # relative amplitude, length (m) per radian, and phase (radian) of two waves.
-LONG_RIPPLE = (0.05, 170, 0)
-SHORT_RIPPLE = (0.04, 61, 1)
+RIPPLES = ((0.05, 170, 0), (0.04, 61, 1))
 MIN_WEIGHT = 1e-6  # minimum total weight of all streams, to avoid division by zero
 # Debris across a stream, in half widths from the centreline; `d` is the debris of the branch.
 CLEAN_WIDTH = 0.95  # where the debris of the margin begins on a stream without debris
@@ -80,19 +79,6 @@ STAGES = (0.0, 0.5, 0.5, 1.0)
 TOGETHER = 64
 
 
-class Streams(NamedTuple):
-    """Means over all streams on the grid, weighted by their profiles of speed; 0 off the ice."""
-
-    east: Component  # m/yr
-    north: Component  # m/yr
-    debris: Image  # fraction of the surface
-    along: Image  # position down the streams, 0 to 1
-    thickness: Image  # m
-    weight: Image  # sum of the weights
-    age: Image  # years since the icefall, not a mean; NaN outside streams with ogives
-    outline: shapely.Geometry
-
-
 class _Centreline(NamedTuple):
     """One centreline at points down the flow."""
 
@@ -109,68 +95,73 @@ class _Stream(NamedTuple):
     """One branch on the grid."""
 
     weight: Image  # 1 on the centreline, 0 at the margin and outside
-    east: Component  # m/yr
-    north: Component  # m/yr
-    debris: Image  # fraction of the surface
-    along: Image  # position along the centreline, 0 to 1
-    thickness: Image  # m
+    layers: Image  # velocity east and north, debris, position along it from 0 to 1, and thickness
     age: Image  # years since the first point of the centreline
 
 
 class Ice:
     """Geometry and motion of the twin's ice on a grid, as arrays ``(H, W)`` in m and m/yr.
 
-    Seed 0 gives the glacier of the catalog, and other seeds vary it. `vx` (east),
-    `vy` (north), `debris` and `thickness` are as in `Streams`, and 0 off the ice.
+    Seed 0 gives the glacier of the catalog, and other seeds vary it. `vx` (east), `vy` (north),
+    the fraction of `debris` and the `thickness` are 0 off the ice.
     """
 
     def __init__(self, glacier: Glacier, geobox: GeoBox, seed: int = 0) -> None:
-        twin = require_description(glacier)
-        self.spacing = abs(geobox.resolution.x)
-        slip = twin.conditions.margin_slip
-        streams = join_streams(twin, vary_branches(twin.branches, seed), geobox)
-        self.outline = streams.outline
-        self.mask: Mask = features.rasterize(
-            [self.outline], geobox.shape, transform=geobox.affine
-        ).astype(bool)
-        # Drag slows ice at a margin of the whole glacier, but not where two streams meet.
-        # Therefore, speed depends on the distance to the outline, regardless of the stream.
-        inside = ndimage.distance_transform_edt(self.mask) * self.spacing
-        drag = 1 - (1 - slip) * np.clip(1 - inside / MARGIN_WIDTH, 0, 1) ** MARGIN_EXPONENT
-        smoothing = SLIP_SMOOTHING if slip else VELOCITY_SMOOTHING
-        self.vx: Component = self._smooth_inside(streams.east * drag, smoothing)
-        self.vy: Component = self._smooth_inside(streams.north * drag, smoothing)
-        debris = ndimage.gaussian_filter(streams.debris, DEBRIS_SMOOTHING)
-        self.debris: Image = debris * self.mask
-        self.age: Image = streams.age
-        # Fraction of ice in each pixel: the mask at the resolution of the instrument.
+        twin = twin_of(glacier)
+        spacing = abs(geobox.resolution.x)
+
+        # 1. Average the streams with weights, so that neighbours blend where they meet.
+        to_grid = Transformer.from_crs(4326, glacier.crs, always_xy=True)
+        x, y = np.meshgrid(geobox.coordinates["x"].values, geobox.coordinates["y"].values)
+        polygons, weight, sums = [], np.zeros(x.shape), np.zeros((5, *x.shape))
+        #: Years since the icefall; NaN outside streams with ogives.
+        self.age: Image = np.full(x.shape, np.nan)
+        for branch in vary_branches(twin.branches, seed):
+            line = _centreline(branch, to_grid)
+            polygons.append(_channel_polygon(line))
+            stream = _stream(line, branch.debris, twin, x, y)
+            weight += stream.weight
+            sums += stream.weight * stream.layers
+            if branch.ogives:
+                self.age = np.where(stream.weight > 0, stream.age, np.nan)
+        east, north, debris, along, thickness = sums / np.maximum(weight, MIN_WEIGHT)
+
+        # 2. Draw their outline.
+        self.outline = shapely.union_all(polygons).buffer(0)
+        drawn = features.rasterize([self.outline], geobox.shape, transform=geobox.affine)
+        self.mask: Mask = drawn.astype(bool)
+        #: Fraction of ice in each pixel: the mask at the resolution of the instrument.
         self.fraction: Image = ndimage.gaussian_filter(self.mask.astype(np.float32), MASK_SMOOTHING)
-        self.elevation: Image = self._surface(streams, twin.elevation)
-        self.thickness: Image = streams.thickness * self.mask
-        # Ice thins most at the terminus, not at all at the head, and less towards the margins.
-        foot, head = twin.elevation
-        low = np.clip((head - self.elevation) / (head - foot), 0, 1)
-        thinning = low * self.mask * np.clip(inside / THINNING_MARGIN, 0, 1)
-        thinning = ndimage.gaussian_filter(thinning, THINNING_SMOOTHING / self.spacing)
-        self.thinning_pattern: Image = thinning  # relative to the terminus
-        self.thinning: Image = twin.conditions.thinning * thinning
-        # Distance to the ice, 0 on it.
-        self.distance: Image = ndimage.distance_transform_edt(~self.mask) * self.spacing
+        #: Distance to the ice, 0 on it.
+        self.distance: Image = ndimage.distance_transform_edt(~self.mask) * spacing
+        self.debris: Image = ndimage.gaussian_filter(debris, DEBRIS_SMOOTHING) * self.mask
+        self.thickness: Image = thickness * self.mask
 
-    def _smooth_inside(self, velocity: Component, sigma: float) -> Component:
-        """Smooth a velocity over a distance in metres; 0 outside the ice."""
-        inside = np.where(self.mask, velocity, 0)
-        return ndimage.gaussian_filter(inside, sigma / self.spacing) * self.mask
-
-    def _surface(self, streams: Streams, elevation: tuple[float, float]) -> Image:
-        """Elevation that decreases linearly from head to foot, extended to the valley walls."""
-        foot, head = elevation
-        # Pixels outside the ice take the elevation of the nearest ice.
-        nearest = ndimage.distance_transform_edt(
-            streams.weight <= 0, return_distances=False, return_indices=True
+        # 3. Drag slows ice at a margin of the whole glacier, but not where two streams meet.
+        inside = ndimage.distance_transform_edt(self.mask) * spacing
+        slip = twin.conditions.margin_slip
+        drag = 1 - (1 - slip) * np.clip(1 - inside / MARGIN_WIDTH, 0, 1) ** MARGIN_EXPONENT
+        sigma = (SLIP_SMOOTHING if slip else VELOCITY_SMOOTHING) / spacing
+        self.vx, self.vy = (
+            ndimage.gaussian_filter(np.where(self.mask, each * drag, 0), sigma) * self.mask
+            for each in (east, north)
         )
-        surface = head - (head - foot) * streams.along[tuple(nearest)]
-        return ndimage.gaussian_filter(surface, ELEVATION_SMOOTHING / self.spacing)
+
+        # 4. The surface falls linearly from head to foot. Other ground takes the nearest elevation.
+        foot, head = twin.elevation
+        nearest = ndimage.distance_transform_edt(
+            weight <= 0, return_distances=False, return_indices=True
+        )
+        surface = head - (head - foot) * along[tuple(nearest)]
+        self.elevation: Image = ndimage.gaussian_filter(surface, ELEVATION_SMOOTHING / spacing)
+
+        # 5. Ice thins most at the terminus, not at all at the head, and less towards the margins.
+        low = np.clip((head - self.elevation) / (head - foot), 0, 1)
+        pattern = low * self.mask * np.clip(inside / THINNING_MARGIN, 0, 1)
+        self.thinning_pattern: Image = ndimage.gaussian_filter(
+            pattern, THINNING_SMOOTHING / spacing
+        )
+        self.thinning: Image = twin.conditions.thinning * self.thinning_pattern
 
 
 def vary_branches(branches: list[Branch], seed: int) -> list[Branch]:
@@ -185,29 +176,6 @@ def vary_branches(branches: list[Branch], seed: int) -> list[Branch]:
         points = [(lon, lat, w * width, v * speed) for lon, lat, w, v in branch.points]
         varied.append(branch.model_copy(update={"points": points}))
     return varied
-
-
-def join_streams(twin: TwinDescription, branches: list[Branch], geobox: GeoBox) -> Streams:
-    """Average the streams with weights, so that neighbours blend where they meet."""
-    to_grid = Transformer.from_crs(4326, require_epsg(geobox), always_xy=True)
-    x = geobox.coordinates["x"].values
-    grid = np.meshgrid(x, geobox.coordinates["y"].values)
-    polygons = []
-    weight = np.zeros(grid[0].shape)
-    sums = np.zeros((5, *weight.shape))
-    age = np.full(weight.shape, np.nan)
-    for branch in branches:
-        line = _centreline(branch, to_grid)
-        polygons.append(_channel_polygon(line))
-        stream = _stream(line, branch.debris, twin, *grid)
-        weight += stream.weight
-        parts = (stream.east, stream.north, stream.debris, stream.along, stream.thickness)
-        sums += stream.weight * np.stack(parts)
-        if branch.ogives:
-            age = np.where(stream.weight > 0, stream.age, np.nan)
-    east, north, debris, along, thickness = sums / np.maximum(weight, MIN_WEIGHT)
-    outline = shapely.union_all(polygons).buffer(0)
-    return Streams(east, north, debris, along, thickness, weight, age, outline)
 
 
 def _centreline(branch: Branch, to_grid: Transformer) -> _Centreline:
@@ -250,27 +218,23 @@ def _stream(
     speed = line.speed[nearest] * profile
     # A streamline at a constant fraction of the half width moves sideways as the width changes.
     sideways = speed * across * np.gradient(line.half_width, line.distance)[nearest]
-    depth = centre_thickness(line.distance, line.half_width, line.speed, twin)
-    return _Stream(
-        weight=deforming * inside,
-        east=speed * tangent_x - sideways * tangent_y,
-        north=speed * tangent_y + sideways * tangent_x,
-        debris=_moraines(debris, across),
-        along=nearest / len(line.distance),
-        thickness=depth[nearest] * np.clip(1 - across**2, 0, None),
-        age=_travel_time(line)[nearest] / np.maximum(profile, MIN_PROFILE),
+    layers = (
+        speed * tangent_x - sideways * tangent_y,
+        speed * tangent_y + sideways * tangent_x,
+        _moraines(debris, across),
+        nearest / len(line.distance),
+        _centre_thickness(line, twin)[nearest] * np.clip(1 - across**2, 0, None),
     )
-
-
-def _travel_time(line: _Centreline) -> Series:
-    """Travel time in years from the first point of the centreline to each point."""
-    mean_speed = (line.speed[1:] + line.speed[:-1]) / 2
-    years = np.diff(line.distance) / np.maximum(mean_speed, MIN_TRAVEL_SPEED)
-    return np.concatenate([[0], np.cumsum(years)])
+    mean_speed = np.maximum((line.speed[1:] + line.speed[:-1]) / 2, MIN_TRAVEL_SPEED)
+    travel_years = np.concatenate([[0], np.cumsum(np.diff(line.distance) / mean_speed)])
+    age = travel_years[nearest] / np.maximum(profile, MIN_PROFILE)
+    return _Stream(deforming * inside, np.stack(layers), age)
 
 
 def _channel_polygon(line: _Centreline) -> shapely.Geometry:
-    ripple = 1 + _wave(line.distance, *LONG_RIPPLE) + _wave(line.distance, *SHORT_RIPPLE)
+    ripple = np.ones_like(line.distance)
+    for amplitude, length, phase in RIPPLES:
+        ripple += amplitude * np.sin(line.distance / length + phase)
     east_offset = line.tangent_y * line.half_width
     north_offset = line.tangent_x * line.half_width
     centre = np.c_[line.x, line.y]
@@ -279,11 +243,6 @@ def _channel_polygon(line: _Centreline) -> shapely.Geometry:
     left_bank = centre + (left - centre) * ripple[:, None]
     right_bank = centre + (right - centre) * ripple[:, None]
     return shapely.Polygon(np.concatenate([left_bank, right_bank[::-1]])).buffer(0)
-
-
-def _wave(distance: Series, amplitude: float, length: float, phase: float) -> Series:
-    """Sine along a centreline, of `length` metres per radian."""
-    return amplitude * np.sin(distance / length + phase)
 
 
 def _moraines(debris: float, across: Image) -> Image:
@@ -297,17 +256,15 @@ def _moraines(debris: float, across: Image) -> Image:
     return np.clip(scattered + MARGIN_DEBRIS * margin + medial * debris**0.5, 0, 1)
 
 
-def centre_thickness(
-    distance: Series, half_width: Series, speed: Series, twin: TwinDescription
-) -> Series:
-    """Thickness (m) on a centreline from the flux that the mass balance implies; m and m/yr."""
-    conditions = twin.conditions
+def _centre_thickness(line: _Centreline, twin: TwinDescription) -> Series:
+    """Thickness (m) on a centreline from the flux that the mass balance implies."""
+    conditions, distance, half_width = twin.conditions, line.distance, line.half_width
     foot, head = twin.elevation
     fraction = distance / distance[-1]
     elevation = head - (head - foot) * fraction
     balance = BALANCE_GRADIENT * (elevation - twin.snow_line) + conditions.thinning * fraction
     section = DEPTH_FACTOR * (SECTION - (1 - conditions.margin_slip) * SECTION_LOSS)
-    per_thickness = section * half_width * np.maximum(speed, 1)
+    per_thickness = section * half_width * np.maximum(line.speed, 1)
     inflow = HEAD_RATIO * half_width[0] * per_thickness[0]
     flux = inflow + cumulative_trapezoid(2 * half_width * balance, distance, initial=0)
     return np.maximum(flux, MIN_FLUX * inflow) / per_thickness

@@ -5,7 +5,6 @@ that has moved to each pixel, so the displacement between two scenes is exact, r
 interpolation of the texture.
 """
 
-from dataclasses import dataclass
 from datetime import date
 from typing import NamedTuple
 
@@ -13,15 +12,14 @@ import numpy as np
 import numpy.typing as npt
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.catalog import Glacier, TwinConditions
-from gdiv.pixels.arrays import Component, Image, Mask, Series
+from gdiv.catalog import TwinConditions
+from gdiv.pixels.arrays import Component, Image
 from gdiv.pixels.sampling import pixel_grid
 from gdiv.pixels.warping import interpolate, interpolate_spline
-from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, require_description
+from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, twin_of
 from gdiv.twin.ice import advect
 from gdiv.twin.surface import (
-    Surface,
-    classify_surface,
+    SCL,
     confuse_classes,
     draw_clouds,
     draw_texture,
@@ -64,13 +62,15 @@ HAZE_SPREAD = 0.006  # reflectance, sigma
 NOISE = (0.003, 0.003, 0.003, 0.003)  # reflectance, sigma, in the order of the bands
 BAND_NOISE = (0.004, 0.003, 0.003, 0.0035)  # the same where bands differ
 REFLECTANCE_RANGE = (0.0001, 1.5)  # 0 would be no data
-
-
-class Sun(NamedTuple):
-    """Position of the sun in degrees."""
-
-    azimuth: float  # clockwise from north
-    elevation: float  # above the horizon
+# Thresholds of the classification.
+PLANTS_MIN = 0.5  # fraction of plants
+ICE_MIN = 0.5  # fraction of ice
+CLEAN_DEBRIS_MAX = 0.45  # fraction of debris on ice that is classed as snow
+SNOW_MIN = 0.4  # fraction of snow
+SHADOW_MIN = 0.5  # fraction of the pixel in shadow
+CLOUD_SHADOW_MIN = 0.25  # opacity
+CIRRUS_MIN = 0.06  # opacity
+CLOUD_MIN = 0.3  # opacity
 
 
 class TwinImage(NamedTuple):
@@ -78,27 +78,23 @@ class TwinImage(NamedTuple):
 
     reflectance: Image  # (4, H, W), in the order of BANDS
     classes: npt.NDArray[np.uint8]  # (H/2, W/2), scene classification
-    sun: Sun
+    sun_azimuth: float  # degrees, clockwise from north
+    sun_elevation: float  # degrees
 
 
-class _IceSurface(NamedTuple):
-    """Appearance of the ice on the day of one scene."""
-
-    fraction: Image  # of ice in each pixel
-    debris: Image  # fraction of the surface
-    texture: Image  # log-brightness that moves with the ice
-    reflectance: Image  # (4, H, W)
-
-
-@dataclass(frozen=True)
 class _View:
     """Positions on the world's lattice that the pixels of one scene show."""
 
-    rows: Image
-    columns: Image
-    on_ice: Mask  # pixels with ice
-    ice_columns: Series  # position of their material on the reference date
-    ice_rows: Series
+    def __init__(self, world: World, distortion: Distortion, day: date) -> None:
+        pixels = pixel_grid(world.geobox.shape.yx, np.float64)
+        columns, rows = distortion.to_world(world.patterns, *pixels)
+        self.columns, self.rows = columns + world.pad, rows + world.pad
+        self.ice_fraction = self.sample(world.ice.fraction)
+        self.on_ice = self.ice_fraction > MIN_FRACTION
+        # For scenes after the reference date, the material was upstream of its pixel.
+        years = world.clock.ice_years(world.epoch.toordinal(), day.toordinal())
+        points = np.stack([self.columns, self.rows])[:, self.on_ice]
+        self.material = advect(world.ice.vx, world.ice.vy, world.spacing, points, -years)
 
     def sample(self, lattice: Component) -> Image:
         """Sample a lattice of light or snow."""
@@ -111,96 +107,71 @@ class _View:
     def sample_material(self, coefficients: Image) -> Image:
         """Sample a spline texture that moves with the ice; 0 where there is no ice."""
         field = np.zeros(self.rows.shape, np.float32)
-        field[self.on_ice] = interpolate_spline(
-            coefficients[None], self.ice_columns, self.ice_rows
-        )[0]
+        field[self.on_ice] = interpolate_spline(coefficients[None], *self.material)[0]
         return field
 
 
 def image_world(
-    world: World,
-    acquisition: Acquisition,
-    distortion: Distortion,
-    seed: int,
+    world: World, acquisition: Acquisition, distortion: Distortion, seed: int
 ) -> TwinImage:
     """Render one acquisition of the twin's world; `seed` is that of weather and noise."""
     # The steps below draw from `rng`, so a different order would give different scenes.
     rng = np.random.default_rng([seed, SCENE_KEY, acquisition.day.toordinal()])
-    day = acquisition.day.toordinal()
-    conditions = world.conditions
-    sun = _sun_position(world.glacier, acquisition.day)
-    lit = illuminate(
-        world.elevation, world.spacing, sun.azimuth, sun.elevation, conditions.band_light
-    )
-    view = _view(world, distortion, day)
+    day, season, conditions = acquisition.day, world.glacier.season, world.conditions
+    first, last = season.dates(season.year_of(day) or day.year)
+    progress = (day - first).days / (last - first).days
+    view = _View(world, distortion, day)
+    shape, ice_fraction = world.geobox.shape.yx, view.ice_fraction
 
-    years = (acquisition.day - world.epoch).days / DAYS_PER_YEAR
-    ice = _ice_surface(world, view, years, rng)
-    reflectance = _blend_ground_and_ice(world, view, ice, rng)
-    snow = _snow_cover(world, view, acquisition)
-    buried = conditions.firn_texture * ice.texture * ice.fraction
-    reflectance = _cover_with_snow(reflectance, snow, view.sample(world.patchiness), buried, rng)
-    if conditions.standing_crevasses:
-        contrast = view.sample_ground(world.standing_crevasses[None]) * (1 - SNOW_HIDES * snow)
-        reflectance = reflectance * np.exp(contrast)
-    reflectance = reflectance * np.stack([view.sample(band) for band in lit.light])
-    clouds = draw_clouds(snow.shape, acquisition.cover, world.spacing, sun.azimuth, rng)
-    shaded = reflectance * (1 - CLOUD_SHADOW * clouds.shadow)
-    reflectance = shaded * (1 - clouds.opacity) + spectrum("cloud") * clouds.opacity
-    reflectance = _measure(reflectance, conditions, rng)
-    if conditions.masked:
-        reflectance = np.where(world.cut(world.ice.distance) > 0, 0, reflectance)
-
-    shadow = view.sample(lit.shadow.astype(np.float32))
-    surface = Surface(view.sample(world.plants), ice.fraction, ice.debris, snow, shadow)
-    classes = confuse_classes(classify_surface(surface, clouds), conditions.class_errors, rng)
-    return TwinImage(reflectance, classes, sun)
-
-
-def _season_progress(glacier: Glacier, day: date) -> float:
-    year = glacier.season.year_of(day)
-    assert year is not None, "acquisitions are planned within the season"
-    first, last = glacier.season.dates(year)
-    return (day - first).days / (last - first).days
-
-
-def _sun_position(glacier: Glacier, day: date) -> Sun:
-    progress = _season_progress(glacier, day)
-    elevation = SUN_ELEVATION - SUN_DESCENT * abs(progress - SUN_PEAK) ** SUN_EXPONENT
-    if glacier.bbox[1] > 0:
-        return Sun(NORTHERN_AZIMUTH + AZIMUTH_DRIFT * progress, elevation)
-    return Sun(SOUTHERN_AZIMUTH - AZIMUTH_DRIFT * progress, elevation)
-
-
-def _view(world: World, distortion: Distortion, day: float) -> _View:
-    """Compute the lattice position and the material that each pixel shows."""
-    height, width = world.geobox.shape
-    columns, rows = distortion.to_world(world.patterns, *pixel_grid((height, width), np.float64))
-    columns, rows = columns + world.pad, rows + world.pad
-    fraction = interpolate(world.ice.fraction, columns, rows)
-    on_ice = fraction > MIN_FRACTION
-    # For scenes after the reference date, the material was upstream of its pixel.
-    years = world.clock.ice_years(world.epoch.toordinal(), day)
-    points = np.stack([columns, rows])[:, on_ice]
-    ice_columns, ice_rows = advect(world.ice.vx, world.ice.vy, world.spacing, points, -years)
-    return _View(rows, columns, on_ice, ice_columns, ice_rows)
-
-
-def _ice_surface(world: World, view: _View, years: float, rng: np.random.Generator) -> _IceSurface:
-    """Sample the appearance of the material in each pixel, aged to the day of the scene.
-
-    Ageing decorrelates the images of a pair. One texture fades into the next over a year, and a
-    new texture is drawn for each day.
-    """
-    change = world.conditions.ice_change
-    aged = change * _fade(world.ageing, view, years)
-    aged += DAILY_FRACTION * change * draw_texture(view.rows.shape, DAILY_SLOPE, rng)
-    if world.conditions.opening_crevasses:
+    # 1. The ice ages, which decorrelates the images of a pair, and has a new texture each day.
+    years = (day - world.epoch).days / DAYS_PER_YEAR
+    aged = conditions.ice_change * _fade(world.ageing, view, years)
+    aged += DAILY_FRACTION * conditions.ice_change * draw_texture(shape, DAILY_SLOPE, rng)
+    if conditions.opening_crevasses:
         aged -= _fade(world.crevasses, view, years)
     debris = np.clip(view.sample_material(world.ice_debris), 0, 1)
     texture = view.sample_material(world.ice_brightness) + aged
-    reflectance = mix({"ice": 1 - debris, "debris": debris}) * np.exp(texture)
-    return _IceSurface(view.sample(world.ice.fraction), debris, texture, reflectance)
+    ice = mix({"ice": 1 - debris, "debris": debris}) * np.exp(texture)
+
+    # 2. Stable ground changes from day to day: wet rock, melting snow and plants.
+    daily = draw_texture(shape, DAILY_SLOPE, rng)
+    ground = view.sample_ground(world.ground) * np.exp(conditions.ground_change * daily)
+    reflectance = ground * (1 - ice_fraction) + ice * ice_fraction
+
+    # 3. Snow has an uneven brightness, and the texture of the ice may show through it.
+    snow = _snow_cover(world, view, progress, is_fresh=acquisition.kind == "snow")
+    uneven = SNOW_PATCHES * view.sample(world.patchiness) + SNOW_GRAIN * rng.normal(size=shape)
+    white = spectrum("snow") * np.exp(uneven + conditions.firn_texture * texture * ice_fraction)
+    reflectance = reflectance * (1 - snow) + white * snow
+    if conditions.standing_crevasses:
+        contrast = view.sample_ground(world.standing_crevasses[None]) * (1 - SNOW_HIDES * snow)
+        reflectance = reflectance * np.exp(contrast)
+
+    # 4. Sun, clouds and sensor.
+    elevation = SUN_ELEVATION - SUN_DESCENT * abs(progress - SUN_PEAK) ** SUN_EXPONENT
+    drift = AZIMUTH_DRIFT * progress
+    azimuth = NORTHERN_AZIMUTH + drift if world.glacier.bbox[1] > 0 else SOUTHERN_AZIMUTH - drift
+    light, shadow = illuminate(
+        world.elevation, world.spacing, azimuth, elevation, conditions.band_light
+    )
+    reflectance = reflectance * np.stack([view.sample(band) for band in light])
+    cloud, cloud_shadow = draw_clouds(shape, acquisition.cover, world.spacing, azimuth, rng)
+    shaded = reflectance * (1 - CLOUD_SHADOW * cloud_shadow)
+    reflectance = _measure(shaded * (1 - cloud) + spectrum("cloud") * cloud, conditions, rng)
+    if conditions.masked:
+        reflectance = np.where(world.cut(world.ice.distance) > 0, 0, reflectance)
+
+    # 5. Later classes replace earlier ones. Sentinel-2 has none for ice, so clean ice is snow.
+    classes = np.full(shape, SCL["ground"], np.uint8)
+    classes[view.sample(world.plants) > PLANTS_MIN] = SCL["plants"]
+    is_clean_ice = (ice_fraction > ICE_MIN) & (debris < CLEAN_DEBRIS_MAX)
+    classes[is_clean_ice | (snow > SNOW_MIN)] = SCL["snow"]
+    classes[view.sample(shadow.astype(np.float32)) > SHADOW_MIN] = SCL["shadow"]
+    classes[cloud_shadow > CLOUD_SHADOW_MIN] = SCL["cloud_shadow"]
+    classes[cloud > CIRRUS_MIN] = SCL["cirrus"]
+    classes[cloud > CLOUD_MIN] = SCL["cloud"]
+    classes = confuse_classes(classes[::2, ::2], conditions.class_errors, rng)
+    return TwinImage(reflectance, classes, azimuth, elevation)
 
 
 def _fade(textures: list[Image], view: _View, years: float) -> Image:
@@ -212,45 +183,22 @@ def _fade(textures: list[Image], view: _View, years: float) -> Image:
     return np.cos(phase * np.pi / 2) * fading + np.sin(phase * np.pi / 2) * emerging
 
 
-def _blend_ground_and_ice(
-    world: World, view: _View, ice: _IceSurface, rng: np.random.Generator
-) -> Image:
-    """Reflectance of stable ground and ice, blended at the margin of the ice.
-
-    Stable ground changes from day to day: wet rock, melting snow and plants.
-    """
-    ground = view.sample_ground(world.ground_spline)
-    daily = draw_texture(view.rows.shape, DAILY_SLOPE, rng)
-    ground = ground * np.exp(world.conditions.ground_change * daily)
-    return ground * (1 - ice.fraction) + ice.reflectance * ice.fraction
-
-
-def _snow_cover(world: World, view: _View, acquisition: Acquisition) -> Image:
-    fresh = acquisition.kind == "snow"
-    progress = _season_progress(world.glacier, acquisition.day)
+def _snow_cover(world: World, view: _View, progress: float, is_fresh: bool) -> Image:
+    """Fraction of each pixel under snow, once the fraction `progress` of the season is over."""
     line = (
-        require_description(world.glacier).snow_line
+        twin_of(world.glacier).snow_line
         - EARLY_LINE_DROP * (1 - min(progress / EARLY_FRACTION, 1)) ** 2
-        - (FRESH_LINE_DROP if fresh else 0)
+        - (FRESH_LINE_DROP if is_fresh else 0)
     )
     above = (world.elevation + LINE_SPREAD * world.patchiness - line) / LINE_WIDTH
     slope = np.hypot(*np.gradient(world.elevation, world.spacing))
     # Snow stays on ice regardless of the slope of the interpolated surface.
     shed = STEEPNESS_LOSS * (world.ice.distance > 0) * slope
     snow = np.clip(view.sample(above - shed), 0, 1)
-    if fresh:
+    if is_fresh:
         gaps = FRESH_GAPS * np.clip(view.sample(world.patchiness), 0, 1)
         snow = np.clip(snow + FRESH_COVER - gaps, 0, 1)
     return snow
-
-
-def _cover_with_snow(
-    reflectance: Image, snow: Image, patchiness: Image, buried: Image, rng: np.random.Generator
-) -> Image:
-    """Blend a surface with snow of uneven brightness, through which a buried texture shows."""
-    grain = rng.normal(size=snow.shape)
-    white = spectrum("snow") * np.exp(SNOW_PATCHES * patchiness + SNOW_GRAIN * grain + buried)
-    return reflectance * (1 - snow) + white * snow
 
 
 def _measure(reflectance: Image, conditions: TwinConditions, rng: np.random.Generator) -> Image:

@@ -4,8 +4,6 @@ Random fields come from a ``numpy.random.Generator``, so the order of the calls 
 and `spacing`, the size of a pixel, are in metres; azimuths are in degrees, clockwise from north.
 """
 
-from typing import NamedTuple
-
 import cv2
 import numpy as np
 import numpy.typing as npt
@@ -25,11 +23,9 @@ SPECTRA = {
     "plants": (0.035, 0.06, 0.045, 0.30),
     "snow": (0.88, 0.87, 0.85, 0.76),
     "cloud": (0.66, 0.65, 0.64, 0.66),
-    "water": (0.06, 0.05, 0.03, 0.015),
 }
 #: Classes of the scene classification of Sentinel-2's level 2A (ESA, Sen2Cor).
 SCL = {
-    "nodata": 0,
     "shadow": 2,
     "cloud_shadow": 3,
     "plants": 4,
@@ -47,15 +43,6 @@ MIN_CLOUD_LENGTH = 2  # pixels
 MAX_COVER = 0.999  # fraction of a scene
 CLOUD_EDGE = 0.35  # of the cloud field's spread, from clear to opaque
 SHADOW_OFFSET = 700  # m from a cloud to its shadow: a base of about 1 km under a July sun
-# Thresholds of the classification.
-PLANTS_MIN = 0.5  # fraction of plants
-ICE_MIN = 0.5  # fraction of ice
-CLEAN_DEBRIS_MAX = 0.45  # fraction of debris on ice that is classed as snow
-SNOW_MIN = 0.4  # fraction of snow
-SHADOW_MIN = 0.5  # fraction of the pixel in shadow
-CLOUD_SHADOW_MIN = 0.25  # opacity
-CIRRUS_MIN = 0.06  # opacity
-CLOUD_MIN = 0.3  # opacity
 # Misclassifications most often reported for Sen2Cor, and the length of their patches in pixels of
 # 20 m.
 CONFUSIONS = {"snow": "cloud", "ground": "shadow", "cloud": "snow", "cirrus": "snow"}
@@ -108,17 +95,16 @@ def mix(fractions: dict[str, Image]) -> Image:
 
 
 def draw_relief(
-    distance: Image,
-    ice_elevation: Image,
-    height: float,
-    spacing: float,
-    rng: np.random.Generator,
+    distance: Image, ice_elevation: Image, height: float, spacing: float, rng: np.random.Generator
 ) -> Image:
     """Elevation of valley walls, `height` above the ice, from the `distance` to the ice."""
     shape = distance.shape
     wall = 1 - np.exp(-np.maximum(distance, 0) / (WALL_SCALE * height))
     broad = smooth_field(shape, BROAD_LENGTH / spacing, rng)
-    ridges = _ridged_noise(shape, RIDGE_LENGTH / spacing, rng)
+    ridges: Image = np.zeros(shape, np.float32)
+    for octave in range(RIDGE_OCTAVES):  # the absolute value of smooth noise has creases
+        field = smooth_field(shape, RIDGE_LENGTH / spacing / 2**octave, rng)
+        ridges = ridges + 2.0**-octave * (RIDGE_LEVEL - np.abs(field))
     rough = draw_texture(shape, ROUGHNESS_SLOPE, rng)
     return (
         ice_elevation
@@ -128,30 +114,10 @@ def draw_relief(
     )
 
 
-def _ridged_noise(shape: tuple[int, int], length: float, rng: np.random.Generator) -> Image:
-    """Fractal noise with erosion-like creases: the absolute value of smooth noise."""
-    total: Image = np.zeros(shape, np.float32)
-    for octave in range(RIDGE_OCTAVES):
-        field = smooth_field(shape, length / 2**octave, rng)
-        total = total + 2.0**-octave * (RIDGE_LEVEL - np.abs(field))
-    return total
-
-
-class Illumination(NamedTuple):
-    """Light on the ground under one position of the sun."""
-
-    light: Image  # (4, H, W), of each band, relative to flat ground
-    shadow: Mask  # True where a ridge casts its shadow
-
-
 def illuminate(
-    elevation: Image,
-    spacing: float,
-    sun_azimuth: float,
-    sun_elevation: float,
-    band_light: bool = False,
-) -> Illumination:
-    """Illuminate each slope by sun (degrees) and sky, and cast the shadows of ridges.
+    elevation: Image, spacing: float, sun_azimuth: float, sun_elevation: float, band_light: bool
+) -> tuple[Image, Mask]:
+    """Compute the light ``(4, H, W)`` relative to flat ground, and the shadows of ridges.
 
     With `band_light`, each band has its own sky light.
     """
@@ -169,7 +135,7 @@ def illuminate(
     sun = ndimage.gaussian_filter(direct, PENUMBRA)
     sky = np.array(BAND_SKY_LIGHT if band_light else SKY_LIGHT, np.float32)[:, None, None]
     light = sky + (1 - sky) * sun
-    return Illumination(light.clip(0, MAX_LIGHT), shadow)
+    return light.clip(0, MAX_LIGHT), shadow
 
 
 def _cast_shadow(
@@ -186,58 +152,23 @@ def _cast_shadow(
     return shadow
 
 
-class Clouds(NamedTuple):
-    """Clouds over one scene."""
-
-    opacity: Image  # 0 to 1
-    shadow: Image  # 0 to 1, where not hidden by a cloud
-
-
 def draw_clouds(
-    shape: tuple[int, int],
-    cover: float,
-    spacing: float,
-    sun_azimuth: float,
-    rng: np.random.Generator,
-) -> Clouds:
-    """Draw fractal clouds over about the fraction `cover`; without any, `rng` is not used."""
+    shape: tuple[int, int], cover: float, spacing: float, azimuth: float, rng: np.random.Generator
+) -> tuple[Image, Image]:
+    """Draw the opacity of clouds over about the fraction `cover`, and of their visible shadows."""
     if cover <= 0:
-        return Clouds(np.zeros(shape, np.float32), np.zeros(shape, np.float32))
+        return np.zeros(shape, np.float32), np.zeros(shape, np.float32)
     field: Image = np.zeros(shape, np.float32)
     for octave in range(CLOUD_OCTAVES):
         length = max(CLOUD_LENGTH / spacing / 2**octave, MIN_CLOUD_LENGTH)
         field = field + 2.0**-octave * smooth_field(shape, length, rng)
     threshold = np.quantile(field, 1 - min(cover, MAX_COVER))
     opacity = np.clip((field - threshold) / CLOUD_EDGE, 0, 1)
-    azimuth = np.radians(sun_azimuth)
-    distance = SHADOW_OFFSET / spacing
+    angle, distance = np.radians(azimuth), SHADOW_OFFSET / spacing
     # Direction away from the sun, as (row, column).
-    offset = (distance * np.cos(azimuth), -distance * np.sin(azimuth))
+    offset = (distance * np.cos(angle), -distance * np.sin(angle))
     shadow = ndimage.shift(opacity, offset, order=1)
-    return Clouds(opacity.astype(np.float32), (shadow * (1 - opacity)).astype(np.float32))
-
-
-class Surface(NamedTuple):
-    """Fractions of each pixel ``(H, W)``, 0 to 1."""
-
-    plants: Image
-    ice: Image
-    debris: Image  # of the ice
-    snow: Image
-    shadow: Image
-
-
-def classify_surface(surface: Surface, clouds: Clouds) -> npt.NDArray[np.uint8]:
-    """Classify every second pixel of every second row; later classes replace earlier ones."""
-    classes = np.where(surface.plants > PLANTS_MIN, SCL["plants"], SCL["ground"])
-    clean_ice = (surface.ice > ICE_MIN) & (surface.debris < CLEAN_DEBRIS_MAX)
-    # Sentinel-2's classification has no class for ice: clean ice is classed as snow.
-    classes = np.where(clean_ice | (surface.snow > SNOW_MIN), SCL["snow"], classes)
-    classes = np.where(surface.shadow > SHADOW_MIN, SCL["shadow"], classes)
-    classes = np.where(clouds.shadow > CLOUD_SHADOW_MIN, SCL["cloud_shadow"], classes)
-    classes = np.where(clouds.opacity > CIRRUS_MIN, SCL["cirrus"], classes)
-    classes = np.where(clouds.opacity > CLOUD_MIN, SCL["cloud"], classes)
-    return classes[::2, ::2].astype(np.uint8)
+    return opacity.astype(np.float32), (shadow * (1 - opacity)).astype(np.float32)
 
 
 def confuse_classes(

@@ -9,13 +9,7 @@ from scipy import ndimage
 from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.textures import smooth_field
-from gdiv.twin.acquisitions import (
-    STANDING_KEY,
-    WORLD_KEY,
-    Patterns,
-    clock_of,
-    require_description,
-)
+from gdiv.twin.acquisitions import STANDING_KEY, WORLD_KEY, Patterns, clock_of, twin_of
 from gdiv.twin.ice import Ice, vary_branches
 from gdiv.twin.surface import draw_relief, draw_texture, mix
 
@@ -71,14 +65,14 @@ class World:
 
     Arrays are on a lattice, `grid`, that is `pad` pixels wider on each side than the scenes'
     `geobox`: material in a scene up to `span_years` from that date was then outside the frame.
-    Textures of the ice are stored as spline coefficients. Lengths are in metres.
+    Textures of the ice and the `ground` are stored as spline coefficients. Lengths are in metres.
     """
 
     def __init__(
         self, glacier: Glacier, geobox: GeoBox, epoch: date, span_years: float, seed: int
     ) -> None:
         rng = np.random.default_rng([seed, WORLD_KEY])
-        twin = require_description(glacier)
+        twin = twin_of(glacier)
         self.glacier = glacier
         self.geobox = geobox
         self.epoch = epoch
@@ -96,11 +90,12 @@ class World:
         self.elevation = draw_relief(
             self.ice.distance, self.ice.elevation, twin.relief, self.spacing, rng
         )
-        self.patchiness = self._draw_patchiness(rng)
+        large, small = (smooth_field(self.shape, m / self.spacing, rng) for m in PATCH_LENGTHS)
+        #: Noise of about unit spread that makes the limits of snow and plants irregular.
+        self.patchiness = large + PATCH_RATIO * small
         rough = draw_texture(self.shape, ROUGH_SLOPE, rng)
         self.plants = self._plants(rough, twin.relief)
-        self.ground = self._ground(rough)
-        self.ground_spline = np.stack([_spline(band) for band in self.ground])
+        self.ground = np.stack([_spline(band) for band in self._ground(rough)])
         height = ndimage.gaussian_filter(self.cut(self.elevation), RELIEF_SMOOTHING / self.spacing)
         relief = (height - height.min()) / np.ptp(height)
         self.patterns = Patterns(relief, self.cut(self.ice.thinning_pattern))
@@ -115,13 +110,6 @@ class World:
     def cut(self, lattice: Image) -> Image:
         """Cut a lattice to the grid of the scenes."""
         return lattice[self.pad : -self.pad, self.pad : -self.pad]
-
-    def _draw_patchiness(self, rng: np.random.Generator) -> Image:
-        """Draw noise of about unit spread that makes the limits of snow and plants irregular."""
-        large, small = PATCH_LENGTHS
-        large_patches = smooth_field(self.shape, large / self.spacing, rng)
-        small_patches = smooth_field(self.shape, small / self.spacing, rng)
-        return large_patches + PATCH_RATIO * small_patches
 
     def _plants(self, rough: Image, height: float) -> Image:
         """Fraction of vegetation: below a patchy tree line, and not beside the ice."""

@@ -8,7 +8,7 @@ from contextlib import suppress
 
 import pytest
 import xarray as xr
-from damage import flip_bit, limited_files, truncate
+from damage import limited_files
 from distributed import LocalCluster, SchedulerPlugin, default_client
 from stack_folder import write_folder
 
@@ -131,8 +131,7 @@ def read_files(folder):
     return {path: path.is_dir() or path.read_bytes() for path in folder.rglob("*")}
 
 
-@pytest.mark.parametrize("overwrite", [False, True])
-@pytest.mark.parametrize("size", [100, 20_000, 60_000])
+@pytest.mark.parametrize(("size", "overwrite"), [(100, False), (20_000, True), (60_000, False)])
 def test_a_failed_write_leaves_the_folder_as_it_was(folder, velocity, size, overwrite):
     before = read_files(folder)
     other = velocity.assign_attrs(title="Another velocity")
@@ -154,31 +153,10 @@ def test_overwriting_discards_only_what_gdiv_has_written(tmp_path):
     assert set(check_outputs(tmp_path / "out").values()) == {""}
 
 
-def test_every_fault_of_a_stack_is_named_and_repaired(scenes, folder, velocity, capsys):
-    flip_bit(next((folder / "velocity.zarr" / "vx_2021").glob("0*")))
-    flip_bit(folder / "vx.tif")
-    truncate(folder / "summary.json")
-    (folder / "map.png").unlink()
-    assert main(["check", str(folder)]) == 1
-    message = capsys.readouterr().err
-    assert all(name in message for name in ("velocity.zarr", "vx.tif", "summary.json", "map.png"))
-    assert main(stack(scenes, folder)) == 0 == main(["check", str(folder)])
-    xr.testing.assert_equal(load(folder / "velocity.zarr"), velocity)
-
-
 def test_results_without_a_record_are_kept(folder, velocity):
     (folder / "checksums.json").unlink()
     save_product(velocity, "a", Replaced(folder), {})
     assert {"vx.tif", "velocity.zarr"} <= {path.name for path in folder.glob("replaced/*/*")}
-
-
-@pytest.mark.parametrize(
-    ("name", "message"), [("empty", "no record of its results"), ("a/b", "is not a folder")]
-)
-def test_a_check_of_a_path_does_not_list_glaciers(name, message, tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "empty").mkdir()
-    assert main(["check", name]) == 1 and message in capsys.readouterr().err
 
 
 def test_a_folder_with_the_name_of_a_glacier_is_checked(folder, monkeypatch):

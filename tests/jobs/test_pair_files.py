@@ -1,4 +1,4 @@
-"""Commands for user images."""
+"""The files of ``gdiv pair`` have the known velocity, and are checked, repaired and kept."""
 
 import json
 import re
@@ -8,10 +8,12 @@ import numpy as np
 import pytest
 import rasterio
 import shapely
+from damage import DAMAGES, damaged, flip_bit
 from rasterio.transform import from_origin
 from rasters import write_geotiff
 
 from gdiv.command import main
+from gdiv.jobs.output_folder import check_outputs
 from gdiv.pixels.textures import fractal_texture
 
 
@@ -64,15 +66,6 @@ def test_a_failed_pair_gives_one_message_and_no_folder(
     assert not (tmp_path / "velocity").exists()
 
 
-def test_items_are_tabulated_before_they_are_written(images, capsys):
-    folder = images[0].parent
-    assert main(["items", str(folder)]) == 0
-    out = capsys.readouterr().out
-    for words in ("a_20200801.tif", "2021-08-01 00:00", "uint16", "0.0001 * value", "EPSG:32632"):
-        assert words in out
-    assert len(json.loads((folder / "items.json").read_text())["features"]) == 2
-
-
 @pytest.mark.parametrize("command", ["pair", "stack"])
 def test_unstable_ground_is_read(command, images, tmp_path, capsys):
     outline = tmp_path / "ice.gpkg"
@@ -81,3 +74,40 @@ def test_unstable_ground_is_read(command, images, tmp_path, capsys):
     options = ["--outline", str(outline), "--unstable", str(tmp_path / "absent.gpkg")]
     assert main([command, *inputs, *options, "-o", str(tmp_path / "out")]) == 1
     assert "absent.gpkg" in capsys.readouterr().err
+
+
+@pytest.fixture
+def pair(images, tmp_path, blank_pictures):
+    """Run the command with options, and return its folder."""
+
+    def run(*options):
+        assert main(["pair", *map(str, images), "-o", str(tmp_path / "out"), *options]) == 0
+        return tmp_path / "out"
+
+    return run
+
+
+@pytest.mark.slow
+@pytest.mark.push
+def test_damage_to_any_file_is_found_and_repaired(pair, capsys):
+    folder = pair()
+    files = [path for path in folder.rglob("*") if path.is_file()]
+    assert len(files) > 30 and main(["check", str(folder)]) == 0
+    for path in files:
+        for damage in DAMAGES[:2] if path.name == "checksums.json" else DAMAGES:
+            with damaged(path, damage):
+                assert any(check_outputs(folder).values()), (path, damage.__name__)
+    flip_bit(folder / "v.tif")
+    assert main(["check", str(folder)]) == 1 and "v.tif: its content" in capsys.readouterr().err
+    assert main(["check", str(pair())]) == 0
+    assert [path.name for path in folder.glob("replaced/*/*")] == ["v.tif"], "the rest is the same"
+    assert main(["clean", str(folder)]) == 1, "it may be any folder of the user"
+
+
+@pytest.mark.slow
+@pytest.mark.push
+def test_other_results_are_kept_unless_the_user_says_otherwise(pair):
+    first = (pair() / "vx.tif").read_bytes()
+    folder = pair("--dates", "2020-08-01", "2022-08-01")
+    pair("--overwrite")
+    assert [path.read_bytes() for path in folder.glob("replaced/*/vx.tif")] == [first]

@@ -12,14 +12,19 @@ import shapely
 import xarray as xr
 from browsing import needs_chromium, watch_page
 from damage import truncate
+from known_flow import make_flow, with_years
 from stac_server import StacServer
 from two_layers import make_cube
 
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
+from gdiv.jobs.replaced import Replaced
+from gdiv.maps.export import write_zarr
 from gdiv.maps.flags import is_trusted
-from gdiv.region import groups, member, running
+from gdiv.region import groups, running, together
+from gdiv.region.atlas import write_atlas
+from gdiv.region.folders import list_sheets
 from gdiv.scenes import fetch
 from gdiv.stack.months import describe_months
 
@@ -108,19 +113,6 @@ def test_neighbours_read_each_scene_once_and_connected_ice_is_one_stack(valley):
 
 
 @pytest.mark.run
-def test_each_glacier_stores_the_cube_of_its_box(valley, monkeypatch):
-    region, _, _ = valley
-    monkeypatch.setenv(OWN_CATALOG, str(region / "glaciers.yaml"))
-    source = str(region.parent / "scenes" / "items.json")
-    for key in ("steady", "slowing"):
-        study = gdiv.open_study(key, "full", source, region / key)
-        read = gdiv.load_cube(study.open("items"), study.open("scenes"), study.source, study.grid)
-        stored = study.open("cube").drop_vars("spatial_ref")
-        xr.testing.assert_allclose(stored, read)
-        assert stored.reflectance.notnull().any(("y", "x")).sum() == 9
-
-
-@pytest.mark.run
 def test_each_glacier_has_its_own_speed_change_and_verdict(valley):
     region, table, _ = valley
     ice = gpd.read_file(region.parent / "ice.gpkg")
@@ -183,5 +175,32 @@ def test_the_table_leads_to_the_map_and_to_the_reports(valley, browser):
 def test_a_glacier_does_not_inherit_the_months_of_connected_ice(valley):
     months = describe_months([np.ones((2, 12))])
     velocity = open_product(valley[0], "steady").assign_attrs(months)
-    own = member.cut_out(velocity, velocity["flags"].values == 0, 0.3)
+    own = together.cut_out(velocity, velocity["flags"].values == 0, 0.3)
     assert months and not set(months) & set(own.attrs)
+
+
+@pytest.mark.slow
+def test_each_grid_has_a_sheet_and_an_obsolete_one_is_set_aside(tmp_path):
+    stack = with_years(make_flow(lambda x, y: (40 + 0 * x, 0 * y)))
+    stack["flags"].attrs["flag_masks"] = [1, 2, 16]
+    stack.attrs |= dict.fromkeys(("verdict", "matcher", "source", "licence"), "")
+    stack.attrs |= {"travel_years": 1, "date_start": "2020-08-01", "date_end": "2022-08-01"}
+    for key, east in {"shifted": 3, "west": 0, "east": 6000}.items():
+        products = tmp_path / key / "products"
+        products.mkdir(parents=True)
+        moved = stack.assign_coords(x=stack.x + east)
+        write_zarr(moved, products / "velocity.zarr")
+        outline = gpd.GeoSeries([shapely.box(*moved.rio.transform_bounds(4326))], crs=4326)
+        outline.to_file(products / "outline.geojson")
+        (products / "checksums.json").touch()
+    keys = ["shifted", "west", "east"]
+    table = pd.DataFrame({"glacier": keys, "name": keys, "status": "done", "flagged": 0.7})
+    table = table.assign(area=1, mean_speed=40, mean_error=1, scenes=9)
+    table = table.assign(verdict="", notes="", change="")
+    write_atlas(table, Replaced(tmp_path))
+    both, single = (xr.open_zarr(sheet / "velocity.zarr").v for sheet in list_sheets(tmp_path))
+    assert int(both.count()) == 2 * int(single.count()) > 0
+    page = (tmp_path / "atlas" / "index.html").read_text(encoding="utf-8")
+    assert "../atlas.2/index.html#shifted" in page and "most vectors are in doubt" in page
+    write_atlas(table[1:], Replaced(tmp_path))
+    assert list_sheets(tmp_path) == [tmp_path / "atlas"]

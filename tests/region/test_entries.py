@@ -4,7 +4,6 @@ import geopandas as gpd
 import pytest
 import shapely
 
-from gdiv.base.errors import StudyError
 from gdiv.catalog import Glacier
 from gdiv.region.entries import Selection, describe_glaciers
 from gdiv.scenes.grid import study_grid
@@ -61,17 +60,6 @@ def test_a_given_season_and_files_without_identifiers(outlines, tmp_path):
     assert entries["glacier-1"]["season"] == {"start": "08-01", "end": "09-15"}
 
 
-def test_invalid_outlines_raise_an_error(outlines, tmp_path):
-    outlines.write_bytes(b"nothing")
-    with pytest.raises(StudyError, match="could not be read"):
-        describe_glaciers(outlines, tmp_path / "outlines", Selection([2020, 2021]))
-
-
-def test_reversed_years_raise_an_error_before_writing(outlines, tmp_path):
-    with pytest.raises(StudyError, match="rgi60-19-00001.*must increase"):
-        describe_glaciers(outlines, tmp_path / "outlines", Selection([2021, 2020]))
-
-
 def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
     shape = shapely.MultiPolygon(
         [shapely.box(179.95, -77.5, 180, -77.45), shapely.box(-180, -77.5, -179.95, -77.45)]
@@ -81,11 +69,6 @@ def test_a_glacier_across_180_degrees_has_a_small_box(tmp_path):
     (entry,) = describe_glaciers(path, tmp_path / "outlines", Selection([2020, 2021])).values()
     west, _, east, _ = entry["bbox"]
     assert (east - west) % 360 < 1 and len(gpd.read_file(entry["outline"])) == 1
-
-
-def test_glaciers_that_are_too_small_are_counted(outlines, tmp_path):
-    with pytest.raises(StudyError, match=r"no glacier .*1000 km.*--min-area"):
-        describe_glaciers(outlines, tmp_path / "outlines", Selection([2020, 2021], min_area=1000))
 
 
 def test_identifiers_with_one_file_name_keep_their_own_entries(tmp_path):

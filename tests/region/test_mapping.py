@@ -6,7 +6,10 @@ import pytest
 import shapely
 import yaml
 
+from gdiv.base.errors import UnreachableError
 from gdiv.command import main
+from gdiv.region import groups
+from gdiv.region.mapping import plan_region, summarise_plan
 
 
 @pytest.fixture
@@ -15,17 +18,6 @@ def outlines(tmp_path, glacier):
     path = tmp_path / "rgi.gpkg"
     gpd.GeoDataFrame({"RGIId": [glacier.rgi]}, geometry=[shape], crs=4326).to_file(path)
     return path
-
-
-def test_a_region_is_planned_before_it_runs(outlines, twin_folder, tmp_path, capsys):
-    folder = tmp_path / "region"
-    arguments = ["region", str(outlines), "--years", "2020", "2021", "-o", str(folder)]
-    source = ["--source", str(twin_folder / "items.json"), "--profile", "smoke"]
-    assert main([*arguments, *source]) == 0
-    shown = capsys.readouterr().out
-    assert "1 glacier, 0 of which cannot run" in shown and "add --run" in shown
-    assert (folder / "plan.csv").is_file() and (folder / "glaciers.yaml").is_file()
-    assert not (folder / "rgi60-11-03643").exists()
 
 
 def test_other_options_or_outlines_do_not_silently_reuse_the_old_catalog(
@@ -37,6 +29,7 @@ def test_other_options_or_outlines_do_not_silently_reuse_the_old_catalog(
     source = ["--source", str(twin_folder / "items.json"), "--profile", "smoke"]
     options = [*source, "-o", str(tmp_path / "region"), "--years"]
     assert main(["region", str(outlines), *options, "2020", "2021"]) == 0
+    assert not (tmp_path / "region" / "rgi60-11-03643").exists(), "it is only planned"
     for changed in (
         [str(outlines), *options, "2021", "2022"],
         [str(other), *options, "2020", "2021"],
@@ -49,45 +42,22 @@ def test_other_options_or_outlines_do_not_silently_reuse_the_old_catalog(
     assert [path.read_text() for path in tmp_path.glob("region/replaced/*/*")] == ["with my notes"]
 
 
-def test_a_region_without_runnable_glaciers_gives_one_sentence(outlines, tmp_path, capsys):
-    region = ["region", str(outlines), "--years", "2020", "2021", "-o", str(tmp_path / "region")]
-    assert main([*region, "--source", "twin", "--run"]) == 1
-    output = capsys.readouterr()
-    assert "no twin description" in output.out and "no glacier can run" in output.err
-    assert "add --run" not in output.out
-
-
 @pytest.mark.parametrize(
-    ("arguments", "message"),
+    ("line", "message"),
     [
-        (["none.gpkg"], "none.gpkg does not exist"),
-        (["{outlines}"], "--years 2020 2021"),
-        (
-            ["{outlines}", "--years", "2020", "2021", "--min-area", "900"],
-            "no glacier of at least 900 km",
-        ),
-        (["{outlines}", "--years", "2021", "2020"], "earlier season first"),
-        (["{empty}"], "has no glaciers"),
-        (["{empty}", "--years", "2020", "2021"], "edit empty.yaml instead"),
-        (["{outlines}", "--years", "2020", "2021", "--season", "15-07", "30-09"], "as MM-DD"),
-        (["{empty}", "--run", "--cluster", "local"], "must be local:N"),
+        ("none.gpkg", "does not exist"),
+        ("rgi.gpkg", "--years 2020 2021"),
+        ("rgi.gpkg --years 2021 2020", "the first and then the last"),
+        ("rgi.gpkg --years 2020 2021 --min-area 900", "at least 900 km"),
+        ("rgi.gpkg --years 2020 2021 --source twin --run", "no glacier can run"),
+        ("empty.yaml", "has no glaciers"),
+        ("empty.yaml --years 2020 2021", "edit empty.yaml instead"),
     ],
 )
-def test_invalid_regions_give_one_sentence(arguments, message, outlines, tmp_path, capsys):
-    empty = tmp_path / "empty.yaml"
-    empty.write_text("glaciers: {}\n")
-    named = [each.format(outlines=outlines, empty=empty) for each in arguments]
-    assert main(["region", *named, "-o", str(tmp_path / "region")]) == 1
-    errors = capsys.readouterr().err
-    assert message in errors and "Traceback" not in errors
-
-
-def test_a_region_rejects_a_second_catalog(outlines, tmp_path, capsys):
-    own = tmp_path / "mine.yaml"
-    own.write_text("sources: {}\n")
-    region = ["region", str(outlines), "--years", "2020", "2021", "-o", str(tmp_path / "region")]
-    assert main(["--catalog", str(own), *region]) == 1
-    assert "cannot be combined with mine.yaml" in capsys.readouterr().err
+def test_an_invalid_region_is_refused(line, message, outlines, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "empty.yaml").write_text("glaciers: {}")
+    assert main(["region", *line.split()]) == 1 and message in capsys.readouterr().err
 
 
 def test_a_name_is_not_a_formula_and_a_key_is_not_a_path(outlines, tmp_path, capsys):
@@ -111,3 +81,31 @@ def test_a_region_of_twins_runs_offline(glacier, tmp_path):
     (row,) = pd.read_csv(folder / "summary.csv").itertuples()
     assert row.synthetic and 30 < row.mean_speed < 70, "its centreline moves at 43 to 78 m/yr"
     assert (folder / "atlas" / "index.html").exists() and main(["check", str(folder)]) == 0
+
+
+def test_a_plan_counts_scenes_pairs_hours_and_cost(tmp_path):
+    plan = plan_region(["synthetic"], "smoke", "", tmp_path)
+    (row,) = plan.itertuples()
+    assert row.pairs >= row.scenes == 8 and 0.004 < row.core_hours < 0.02 and not row.reason
+    assert f"{1000 * row.core_hours / row.box:.2f} per 1000 km²" in summarise_plan(plan, 1, 0)
+
+
+def test_a_glacier_without_scenes_is_listed_with_a_reason(twin_folder):
+    source = str(twin_folder / "items.json")
+    plan = plan_region(["mer-de-glace", "aletsch"], "full", source, twin_folder)
+    reasons = plan.set_index("glacier").reason
+    assert reasons["mer-de-glace"] == "" and "none within" in reasons["aletsch"]
+    assert "1 of which cannot run" in summarise_plan(plan, 1, 1)
+
+
+def test_an_unreachable_archive_is_queried_once(monkeypatch, tmp_path):
+    asked = []
+
+    def search(source, glacier, years):
+        asked.append(glacier.label)
+        raise UnreachableError("the archive cannot be reached")
+
+    monkeypatch.setattr(groups, "find_items", search)
+    planned = plan_region(["mer-de-glace", "synthetic", "aletsch", "tasman"], "smoke", "", tmp_path)
+    assert asked == ["Mer de Glace"]
+    assert (planned.reason == "the archive cannot be reached").tolist() == [True, False, True, True]

@@ -18,7 +18,7 @@ from gdiv.base.hashes import measure
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
 from gdiv.jobs.output_folder import holding, write_sealed
-from gdiv.region import one_glacier, running, together
+from gdiv.region import running, together
 from gdiv.stack import blocks
 
 pytestmark = [pytest.mark.run, pytest.mark.usefixtures("blank_pictures", "in_this_process")]
@@ -77,17 +77,17 @@ def steps(original, tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(original, tmp_path / "moved"))
     done = []
     for name in ("_solve", "_publish"):
-        step = getattr(one_glacier, name)
+        step = getattr(running, name)
 
         def counted(*arguments, step=step, name=name):
             done.append(name)
             step(*arguments)
 
-        monkeypatch.setattr(one_glacier, name, counted)
+        monkeypatch.setattr(running, name, counted)
     return done
 
 
-@pytest.mark.core
+@pytest.mark.push
 def test_a_finished_glacier_has_its_speed_and_is_not_computed_again(steps):
     assert run() == 0 == check() and not steps and not (GLACIER / "replaced").exists()
     summary = json.loads((GLACIER / "summary.json").read_text())
@@ -110,7 +110,7 @@ def test_a_damaged_product_is_written_again_and_kept(steps, capsys):
 def test_products_follow_a_repeated_stack_even_after_an_interruption(steps, monkeypatch, capsys):
     next(f for f in (GLACIER / "data" / "masks.zarr").rglob("c/**/*") if f.is_file()).unlink()
     with monkeypatch.context() as patch:
-        patch.setattr(one_glacier, "write_stack", interrupt)
+        patch.setattr(running, "write_stack", interrupt)
         assert run() == 130
     for folder in ("region", GLACIER):
         capsys.readouterr()
@@ -168,6 +168,16 @@ def test_the_datasets_go_to_a_store_and_are_removed_from_it(steps):
     assert main(["clean", "new"]) == 0 and not list(Path("store").rglob("*.zarr"))
 
 
+def test_a_glacier_is_locked_while_it_is_solved(steps, monkeypatch):
+    def solve(*_):
+        steps.append(main(["clean", str(GLACIER)]))
+        raise KeyboardInterrupt
+
+    shutil.rmtree(GLACIER / "data" / "masks.zarr")
+    monkeypatch.setattr(together.Complex, "solve", solve)
+    assert run() == 130 and steps == ["_solve", 1] and (GLACIER / "data" / "stack.zarr").exists()
+
+
 def test_a_running_region_is_neither_planned_nor_cleaned(steps):
     Path("region/plan.csv").write_text("running")
     with holding(Path("region")):
@@ -177,16 +187,15 @@ def test_a_running_region_is_neither_planned_nor_cleaned(steps):
     assert [path.name for path in GLACIER.iterdir()] == ["log.txt"]
 
 
-@pytest.mark.parametrize("is_recorded", [True, False])
-def test_the_results_of_an_earlier_release_are_kept(is_recorded, steps):
-    """Its glaciers were mosaics of pairs, whose records may lack the measures of their results."""
+def test_the_results_of_an_earlier_release_are_kept(steps):
+    """Its glaciers were mosaics of pairs."""
     folder = Path("old/test")
     names = ["data/scenes.csv", "data/cube.zarr/zarr.json", "data/mosaic-raft.zarr/zarr.json"]
     names += ["products/v.tif", "summary.json"]
     for name in names:
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(f"earlier {name}")
-    results = [name.removesuffix("/zarr.json") for name in names if is_recorded]
+    results = [name.removesuffix("/zarr.json") for name in names]
     measures = {name: measure(folder / name) for name in results}
     write_sealed(folder / "run.json", {"recipe": "of pairs", "mosaic-raft": {"measures": measures}})
     assert run("-o", "old") == 0 == check("old")

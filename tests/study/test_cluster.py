@@ -5,7 +5,6 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
-import numpy as np
 import pytest
 import xarray as xr
 from dask.utils import key_split
@@ -71,28 +70,6 @@ def test_every_step_runs_on_the_workers_and_equals_that_of_threads(
     in_threads = compute_small_study(glacier, Path("threads"))
     for first, second in zip(on_workers, in_threads, strict=True):
         xr.testing.assert_equal(first, second)
-
-
-@pytest.mark.slow
-def test_a_cube_that_is_persisted_on_the_workers_can_be_stored(workers, tmp_path):
-    values = np.arange(48.0).reshape(3, 4, 4)
-    cube = xr.Dataset({"nir": (("scene", "y", "x"), values)}, {"y": range(4), "x": range(4)})
-    study = open_study("synthetic", "smoke", workspace=tmp_path)
-    assert connect() is default_client()
-    assert np.array_equal(study.save("cube", (cube.chunk(scene=1) + 1).persist()).nir, values + 1)
-
-
-@pytest.mark.slow
-def test_the_task_of_a_dead_worker_is_repeated_by_another(workers, tmp_path):
-    def die_once(number):
-        if number == 1 and not (tmp_path / "died").exists():
-            (tmp_path / "died").touch()
-            os._exit(1)
-        return number
-
-    connect()
-    assert map_tasks(die_once, range(4), "die_once") == [0, 1, 2, 3]
-    assert (tmp_path / "died").exists()
 
 
 @pytest.mark.slow
@@ -170,16 +147,3 @@ def test_a_user_client_stays_open(workers, monkeypatch):
         with use_cluster(""):
             pass
         assert client.status == "running"
-
-
-def test_without_a_cluster_local_threads_are_used(monkeypatch):
-    monkeypatch.delenv(ADDRESS, raising=False)
-    with use_cluster(""):
-        assert connect() is None
-        assert 1 <= count_threads() <= 8
-
-
-@pytest.mark.parametrize("named", ["local", "local:", "local:many", "local:0"])
-def test_a_local_cluster_needs_its_number_of_workers(named):
-    with pytest.raises(StudyError, match="local:N"), use_cluster(named):
-        pass

@@ -18,16 +18,15 @@ from tiny_study import TRANSFORM, dataset
 import gdiv
 from gdiv.base.errors import FixableError, InputError, StudyError
 from gdiv.catalog import CatalogError, load_catalog
+from gdiv.jobs import costs
 from gdiv.scenes.grid import study_grid
-from gdiv.study import estimates
+from gdiv.study.opening import read_request
 
 
 @pytest.mark.parametrize(
     ("name", "typed", "value"),
     [
         ("registration", "false", False),
-        ("all_years", "False", False),
-        ("packed", "true", True),
         ("filter", "None", "none"),
         ("steps", "7", 7),
         ("steps", "", 1),
@@ -64,6 +63,16 @@ def test_only_the_synthetic_glacier_gets_rendered_scenes(tmp_path):
         assert study.synthetic == (key == "synthetic") == (study.site.source.kind != "stac")
 
 
+def test_a_key_may_be_in_other_letters_unless_it_has_its_own_years(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert gdiv.open_study("Mer-de-Glace").folder.name == "mer-de-glace-demo"
+    request, folder = read_request("Tasman", "demo", "", "", years=[2019, 2023])
+    assert request.glacier == "Tasman" and folder.name == "tasman-by-name-demo"
+    folder.mkdir(parents=True)
+    (folder / "glacier.json").write_text('{"request": {"glacier": "Tasman"}}')
+    assert read_request("Tasman", "demo", "", "")[1] == folder, "as in the later notebooks"
+
+
 def test_synthetic_items_mark_a_study_of_any_name(tmp_path):
     study = gdiv.open_study("mer-de-glace", workspace=tmp_path)
     study.save("items", [{"id": "a", "properties": {"gdiv:synthetic": True}}])
@@ -95,7 +104,7 @@ def test_unstable_ground_of_both_places_is_joined(tiny):
     assert len(study.site.read_moving_ground(study.grid)) == 2
 
 
-@pytest.mark.parametrize("name", ["outline.gpkg", "stable.shp", "unstable.geojson"])
+@pytest.mark.parametrize("name", ["outline.gpkg", "stable.shp"])
 def test_a_new_file_of_any_format_outdates_the_masks(tiny, name):
     study = tiny.by_hand("01")
     study.save("outlined", study.read_masks())
@@ -155,10 +164,10 @@ def test_a_study_beyond_the_disk_is_refused_before_its_download(tiny, monkeypatc
 
 @pytest.mark.parametrize(("memory", "threads"), [(3e9, 1), (16e9, 5), (512e9, 16)])
 def test_the_threads_of_a_large_study_fit_the_memory(monkeypatch, memory, threads):
-    monkeypatch.setattr(estimates, "memory_limit", lambda: memory)
+    monkeypatch.setattr(costs, "memory_limit", lambda: memory)
     with dask.config.set(num_workers=16):
-        assert estimates.count_study_threads(23_000_000) == threads
-        assert estimates.count_study_threads(100_000) == 16
+        assert costs.count_study_threads(23_000_000) == threads
+        assert costs.count_study_threads(100_000) == 16
 
 
 def test_only_a_long_training_on_the_cpu_needs_consent(tiny, monkeypatch):

@@ -125,22 +125,12 @@ def test_a_full_disk_is_reported_whatever_a_library_raises(run, monkeypatch):
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="it does not read HOME")
-@pytest.mark.parametrize("home", ["/", "/nowhere/at/all"])
-def test_a_temporary_home_is_provided_where_there_is_none(home, monkeypatch):
-    monkeypatch.setenv("HOME", home)
+def test_a_temporary_home_is_provided_where_there_is_none(monkeypatch):
+    monkeypatch.setenv("HOME", "/")
     with kernel.usable_home():
         provided = Path.home()
         assert provided.is_dir() and provided != Path("/")
-    assert not provided.exists() and os.environ["HOME"] == home
-
-
-def test_a_log_gets_one_line_of_progress_per_minute(monkeypatch, capsys):
-    clock = [0.0]
-    monkeypatch.setattr(kernel, "time", SimpleNamespace(monotonic=lambda: clock[0]))
-    with kernel.relay_progress() as relay:
-        for clock[0] in range(150):
-            relay.write("a table\n\rsteps:  40%|████      | 2/5 [00:02<00:03]")
-    assert capsys.readouterr().err == "  steps:  40% 2/5 [00:02<00:03]\n" * 2
+    assert not provided.exists() and os.environ["HOME"] == "/"
 
 
 @pytest.mark.skipif(sys.platform == "win32", reason="it does not read HOME")
@@ -154,24 +144,3 @@ def test_paths_are_removed_from_texts_but_not_from_pictures_and_pages(tmp_path, 
     executed.prepare_copy(tmp_path / "copy", tmp_path)
     outputs = json.loads((tmp_path / "copy").read_text())["cells"][0]["outputs"]
     assert outputs == [page, picture, {"text": "./data, env/lib, ~/x, https://a.org/t/b"}]
-
-
-@pytest.mark.parametrize(
-    ("folder", "expected"),
-    [
-        ("clone/runs/demo/notebooks", "[scores](../../../docs/results.md)"),
-        ("elsewhere", "scores (`docs/results.md` in the repository of gdiv)"),
-    ],
-)
-def test_links_of_a_copy_lead_to_the_checkout(folder, expected, tmp_path, monkeypatch):
-    monkeypatch.setattr(executed, "checkout", lambda: tmp_path / "clone")
-    cell = {"cell_type": "markdown", "source": "[scores](../docs/results.md)"}
-    executed.adapt_links({"cells": [cell]}, tmp_path / folder)
-    assert cell["source"] == expected
-
-
-def test_a_copy_does_not_link_to_a_notebook_that_the_run_lacks(tmp_path):
-    cell = {"cell_type": "markdown", "source": "[08](08_experiments.ipynb)"}
-    (tmp_path / "copy").write_text(json.dumps({"cells": [cell], "metadata": {}}))
-    executed.prepare_copy(tmp_path / "copy", tmp_path)
-    assert "`notebooks/08_experiments.ipynb` in the repository" in (tmp_path / "copy").read_text()

@@ -12,7 +12,6 @@ import gdiv
 from gdiv.base.errors import FixableError, StudyError
 from gdiv.base.hashes import measure
 from gdiv.study import naming
-from gdiv.study.run import plan_study
 from gdiv.study.upkeep import check_study, clean_study
 
 pytestmark = [pytest.mark.slow, pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
@@ -142,16 +141,11 @@ def test_costs_are_stated_and_too_large_a_study_is_refused_before_any_image(
     world, tmp_path, capsys, monkeypatch
 ):
     world.broken = {"nir": 403}
-    monkeypatch.setattr("gdiv.study.estimates.LARGE", 0)
-    monkeypatch.setattr("gdiv.study.estimates.memory_limit", lambda: 1e9)
+    monkeypatch.setattr("gdiv.jobs.costs.LARGE", 0)
+    monkeypatch.setattr("gdiv.jobs.costs.memory_limit", lambda: 1e9)
     with pytest.raises(StudyError, match=r"has 1.0 GB; give the outline of a part"):
         gdiv.run_study("Zongo", workspace=tmp_path / "run", parameters={"years": "2019 2021"})
     assert "memory:" in capsys.readouterr().out and not (tmp_path / "run").exists()
-
-
-def test_a_twin_has_nothing_to_search():
-    with pytest.raises(StudyError, match="nothing to search"):
-        plan_study("synthetic")
 
 
 @pytest.mark.run

@@ -10,7 +10,7 @@ from gdiv.base.errors import StudyError
 from gdiv.base.files import list_files
 from gdiv.base.hashes import measure
 from gdiv.study import upkeep
-from gdiv.study.storage import STORAGE, choose_storage, open_storage
+from gdiv.study.records import STORAGE, choose_storage, open_storage
 from gdiv.study.upkeep import check_study, clean_study
 
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]

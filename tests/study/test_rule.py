@@ -1,10 +1,9 @@
 """A notebook uses a result only with the inputs that made it, whoever runs it."""
 
 import json
-import shutil
 
 import pytest
-from tiny_study import NUMBERS, dataset, read_text_of, table
+from tiny_study import NUMBERS, TinyStudy, dataset, read_text_of, table
 
 import gdiv
 from gdiv.base.errors import StudyError
@@ -14,10 +13,16 @@ from gdiv.study.upkeep import check_study
 STAKES = "name,year,speed,lon,lat\nA,2021,{},6.94,45.94"
 
 
-@pytest.fixture
-def done(tiny):
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    tiny = TinyStudy(tmp_path_factory.mktemp("original"))
     tiny.by_hand(*NUMBERS)
     return tiny
+
+
+@pytest.fixture
+def done(original, tmp_path):
+    return original.copy(tmp_path / "project")
 
 
 def read_kept(tiny, name):
@@ -41,13 +46,6 @@ def test_the_first_notebook_to_repeat_is_named_until_none_is_left(done, name, fi
         done.by_hand(number)
     assert read_text_of(done.begin("05"), "history") != before
     assert read_kept(done, "history") == [before]
-
-
-def test_other_years_in_the_catalog_stop_the_last_notebook(done):
-    path = done.root / "catalog.yaml"
-    path.write_text(path.read_text().replace("2020", "2019"))
-    with pytest.raises(StudyError, match="'glacier' has changed; run notebook 01"):
-        done.by_hand("04")
 
 
 def test_an_equal_repetition_and_an_undone_change_outdate_nothing(done):
@@ -160,10 +158,7 @@ def test_a_missing_result_names_its_notebook(tiny):
         tiny.begin("06").open("stack")
 
 
-def test_a_copy_with_new_times_is_fresh_and_has_its_own_scenes(done, tmp_path):
-    shutil.copytree(done.root, tmp_path / "copy", copy_function=shutil.copy)
-    shutil.rmtree(done.root)
-    done.root = tmp_path / "copy"
+def test_a_copy_with_new_times_is_fresh_and_has_its_own_scenes(done):
     assert not any(check_study(done.folder).values())
     link = done.begin("02").open("items")[0]["assets"]["image"]["href"]
     assert link == str(done.root / "scenes" / "20200801.tif")

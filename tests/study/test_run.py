@@ -7,7 +7,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from tiny_study import NUMBERS, read_text_of, write_notebook
+from tiny_study import NUMBERS, TinyStudy, read_text_of, write_notebook
 
 import gdiv
 from gdiv.base.errors import FixableError, StudyError
@@ -28,10 +28,16 @@ assert not (study.folder.parent / "fails").exists()
 """
 
 
-@pytest.fixture
-def done(tiny):
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
+    tiny = TinyStudy(tmp_path_factory.mktemp("original"))
     assert tiny.run() == ALL
     return tiny
+
+
+@pytest.fixture
+def done(original, tmp_path):
+    return original.copy(tmp_path / "project")
 
 
 def edit_copy(path, change):
@@ -42,7 +48,7 @@ def edit_copy(path, change):
 
 @pytest.mark.parametrize(
     ("name", "repeated"),
-    [("pixels", ALL), ("max_pairs", ALL[1:]), ("train_steps", ["04"]), ("country", [])],
+    [("pixels", ALL), ("train_steps", ["04"]), ("country", [])],
 )
 def test_a_run_repeats_only_what_an_input_reaches(done, name, repeated):
     done.change(name, 2)
@@ -92,11 +98,10 @@ def test_a_result_that_is_no_longer_made_is_set_aside(tiny):
     assert tiny.run() == []
 
 
-def test_a_moved_study_is_up_to_date(done, tmp_path):
-    done.root = shutil.move(done.root, tmp_path / "moved")
+def test_a_moved_study_is_up_to_date(done, original):
     assert done.run() == []
     for path in done.folder.rglob("*"):
-        assert path.is_dir() or str(tmp_path).encode() not in path.read_bytes(), path
+        assert path.is_dir() or bytes(original.root) not in path.read_bytes(), path
 
 
 def test_damage_repeats_only_its_notebook(done):

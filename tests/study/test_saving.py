@@ -1,6 +1,7 @@
-"""Each kind of result opens as it was saved, and no kill loses one."""
+"""Each kind of result opens as it was saved; no kill and no cleaning loses the user's files."""
 
 import errno
+import json
 import os
 from itertools import count
 from pathlib import Path
@@ -15,10 +16,12 @@ from small_networks import make_network
 from tiny_study import NUMBERS, dataset, read_text_of, table
 
 from gdiv.base.errors import StudyError
+from gdiv.base.files import list_files
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError
+from gdiv.jobs.output_folder import write_outputs
 from gdiv.scenes.rasters import DamageError
 from gdiv.study import results
-from gdiv.study.upkeep import check_study
+from gdiv.study.upkeep import check_study, clean_study, is_study
 
 
 @pytest.fixture
@@ -156,3 +159,50 @@ def test_a_study_is_repeated_on_an_overlay(tiny, monkeypatch):
     assert "2007" in read_text_of(tiny.begin("05"), "history")
     (kept,) = tiny.folder.glob("replaced/*/data/cube.zarr")
     assert not any(check_study(kept.parents[1]).values())
+
+
+def list_faults(folder):
+    return {name: fault for name, fault in check_study(folder).items() if fault}
+
+
+def test_a_check_lists_stale_results_without_being_told_the_catalog(tiny):
+    tiny.run()
+    tiny.change("train_steps", 2)
+    stale = {"data/history.csv", "index.html"}
+    assert list_faults(tiny.folder).keys() == stale
+
+
+def test_cleaning_removes_a_whole_run_with_its_replaced_results(tiny):
+    tiny.run()
+    tiny.change("pixels", 2)
+    tiny.run()
+    replaced = tiny.begin().results.replaced.within("products/raft")
+    replaced.folder.mkdir(parents=True)
+    for text in ("first", "second"):
+        write_outputs(replaced, {"v.txt": text}, text)
+    assert clean_study(tiny.folder) == [] and not tiny.folder.exists()
+
+
+def test_cleaning_leaves_the_files_of_the_user(tiny):
+    tiny.run()
+    tiny.begin("03").save("mine", table(""))
+    own = ["raft", "joint-replaced-2", "joint.12-34.part"]
+    users = ["checkpoints/raft-final.safetensors", "data/pairs.csv", "records/a.json", "stakes.csv"]
+    for name in (*users, *(f"checkpoints/{name}.safetensors" for name in own)):
+        (tiny.folder / name).parent.mkdir(exist_ok=True)
+        (tiny.folder / name).write_text("mine")
+    assert clean_study(tiny.folder) == sorted([*users, "data/mine.csv"])
+
+
+def test_a_folder_with_names_like_those_of_a_study_is_none(tmp_path):
+    (tmp_path / "records").mkdir()
+    for name in ("records/2020.json", "study.json", "run.json"):
+        (tmp_path / name).write_text(json.dumps({"glacier": "mine"}))
+    assert not is_study(tmp_path)
+
+
+def test_a_record_cannot_make_cleaning_leave_the_folder(tiny):
+    tiny.folder.mkdir()
+    (tiny.folder / "run.json").write_text(json.dumps({"01": {"outputs": ["../ice.geojson"]}}))
+    clean_study(tiny.folder)
+    assert "ice.geojson" in list_files(tiny.root)

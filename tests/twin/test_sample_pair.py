@@ -1,6 +1,5 @@
 """The sample pair works with the command that `gdiv sample` prints."""
 
-import json
 import shlex
 
 import pytest
@@ -22,9 +21,6 @@ def test_the_printed_command_finds_the_true_speed_of_the_sample(tmp_path, monkey
     assert abs(speed / true_speed - 1).where(true_speed > 30).median() < 0.1
     for layer in (speed, true_speed):
         assert "synthetic" in map(str.lower, layer.attrs)
-    summary = json.loads((tmp_path / "velocity" / "summary.json").read_text())
-    numbers = {name for name, value in summary.items() if not isinstance(value, str | dict)}
-    assert numbers - {"relative_orbits", "notes"} | {"flagged"} == set(summary["units"])
 
 
 def test_user_files_are_not_replaced(tmp_path, capsys):

@@ -1,6 +1,8 @@
-"""``gdiv stack`` reports its stakes and keeps its notes."""
+"""``gdiv stack`` selects its seasons, reports its stakes and its steps, and keeps its notes."""
 
 import json
+import shutil
+import threading
 import warnings
 
 import pandas as pd
@@ -9,9 +11,11 @@ import xarray as xr
 from stack_folder import write_folder
 
 import gdiv
+from gdiv.base.errors import InputError
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import main
-from gdiv.jobs import stake_report
+from gdiv.jobs import measuring
+from gdiv.scenes.season_names import select_seasons
 from gdiv.stack.assumptions import NO_GROUND
 
 SURVEYS = """name,start,end,x,y,dx,dy,crs
@@ -27,14 +31,14 @@ C,2022,500500,5089520,,32632
 D,2022,600500,5089520,40,32632
 """
 
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("blank_pictures")]
-
 
 @pytest.fixture
 def scenes(tmp_path):
     return write_folder(tmp_path / "scenes", later=1.1)
 
 
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_pictures")
 def test_stakes_and_notes_are_reported_and_stored(scenes, tmp_path, monkeypatch, capsys, recwarn):
     solve, solved = gdiv.velocity_from_stack, []
 
@@ -63,13 +67,14 @@ def test_stakes_and_notes_are_reported_and_stored(scenes, tmp_path, monkeypatch,
     assert "stakes_compared.csv" in (out / "checksums.json").read_text()
 
     (named := tmp_path / "gps.csv").write_text(SPEEDS)
-    path, stakes = stake_report.find_stakes(str(named), scenes, gdiv.open_stack(scenes))
+    path, stakes = measuring.find_stakes(str(named), scenes, gdiv.open_stack(scenes))
     table = compare_with_surveys(solved[0], stakes)
     assert table.status.tolist() == ["compared", "other period", "not measured", "outside the map"]
     for rows, text in ((table, "1 of 4 surveys"), (table[1:], "0 of 3 surveys")):
-        assert text in stake_report.format_stakes(stake_report.summarise_stakes(rows, path))
+        assert text in measuring.format_stakes(measuring.summarise_stakes(rows, path))
 
 
+@pytest.mark.slow
 def test_faulty_stakes_end_the_command_early_only_if_they_are_named(scenes, tmp_path, capsys):
     (scenes / "stakes.csv").write_text("name,x\nA,1\n")
     for name, message in (("stakes.csv", "lacks the column"), ("absent.csv", "do not exist")):
@@ -79,4 +84,55 @@ def test_faulty_stakes_end_the_command_early_only_if_they_are_named(scenes, tmp_
     with pytest.warns(
         UserWarning, match=r"not compared: stakes.csv lacks .*needs name, year, speed"
     ):
-        assert stake_report.find_stakes("", scenes, gdiv.open_stack(scenes)) is None
+        assert measuring.find_stakes("", scenes, gdiv.open_stack(scenes)) is None
+
+
+@pytest.fixture
+def solved(monkeypatch):
+    """The cubes that the command would solve."""
+    cubes = []
+    monkeypatch.setattr("gdiv.jobs.measuring._solve", lambda cube, *_: cubes.append(cube))
+    return cubes
+
+
+def test_years_select_their_scenes(scenes, solved, tmp_path, capsys):
+    every = gdiv.open_stack(scenes)
+    assert main(["stack", str(scenes), "--years", "2021", "2022", "-o", str(tmp_path)]) == 0
+    assert solved[0].time.values.tolist() == every.time.values[3:].tolist()
+    assert "not of the chosen years:\n  scene_2020" in capsys.readouterr().out
+    assert gdiv.open_stack(scenes, years=range(2020, 2023)).sizes == every.sizes
+
+
+def test_a_southern_season_has_the_year_in_which_it_ends():
+    dates = pd.to_datetime(["2019-12-20", "2020-02-10", "2020-12-20", "2021-02-10"])
+    assert select_seasons(dates, -50, (2021, 2021)).tolist() == [False, False, True, True]
+
+
+@pytest.mark.parametrize(
+    ("years", "message"),
+    [
+        ((2010, 2012), "have 0 scenes.*from 2020 to 2022"),
+        ((2022, 2020), "first and then the last"),
+        (2021, "first and then the last"),
+    ],
+)
+def test_wrong_years_are_refused_with_the_right_ones(scenes, years, message):
+    with pytest.raises(InputError, match=message):
+        gdiv.open_stack(scenes, years=years)
+
+
+def test_a_file_that_an_option_replaces_is_not_called_read(scenes, solved, tmp_path, capsys):
+    command = ["stack", str(scenes), "-o", str(tmp_path / "out"), "--outline"]
+    assert main([*command, str(scenes / "outline.geojson")]) == 0
+    text = capsys.readouterr().out
+    assert "read as the outline:\n  outline.geojson" in text and "study" not in text
+    assert main([*command, str(shutil.copy(scenes / "outline.geojson", tmp_path))]) == 0
+    assert "--outline names another file:\n  outline.geojson" in capsys.readouterr().out
+
+
+def test_a_long_step_is_reported_again(monkeypatch):
+    reported = threading.Event()
+    monkeypatch.setattr(measuring, "SILENCE", 0.01)
+    monkeypatch.setattr(measuring._Printer, "report", lambda *_: reported.set())
+    with measuring.show_progress():
+        assert reported.wait(60)
