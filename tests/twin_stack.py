@@ -12,8 +12,7 @@ from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import SHIFT_KEY, draw_distortion, plan_acquisitions
 from gdiv.twin.ice import advect
 from gdiv.twin.imaging import image_world
-from gdiv.twin.surface import BANDS
-from gdiv.twin.world import World
+from gdiv.twin.world import BANDS, World
 
 FIRN = {"standing_bumps": 5.0, "standing_crevasses": 0.2, "firn_texture": 0.12, "masked": True}
 SIDE, SEED = 128, 7101

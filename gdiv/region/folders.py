@@ -10,7 +10,7 @@ from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, holding
 from gdiv.jobs.replaced import Replaced
 from gdiv.study import upkeep
 from gdiv.study.opening import read_request
-from gdiv.study.records import Folder
+from gdiv.study.records import ResultFolder
 from gdiv.study.results import list_earlier
 
 #: Files of the plan and of the results in the folder of a region.
@@ -73,7 +73,7 @@ def check_folder(folder: Path) -> None:
         for line in _state_faults(checked)
     )
 
-    is_glacier = Folder(Replaced(folder)).record("data/items.json").get("by") == MAKER
+    is_glacier = ResultFolder(Replaced(folder)).record("data/items.json").get("by") == MAKER
     lacks_summary = is_glacier and not (folder / SUMMARY).exists()
     if lacks_summary or output_folder.is_unfinished(folder) or upkeep.is_unfinished(folder):
         raise StudyError(

@@ -25,7 +25,7 @@ from gdiv.scenes.outlines import read_inventory
 from gdiv.scenes.rgi import InventoryError, UnreadInventoryError
 from gdiv.scenes.sources import resolve_source, split_source
 from gdiv.scenes.spelling import are_spelt_alike
-from gdiv.study.records import DESCRIPTION, Folder
+from gdiv.study.records import DESCRIPTION, ResultFolder
 
 if TYPE_CHECKING:
     from gdiv.jobs.glacier_plan import GlacierPlan
@@ -99,7 +99,7 @@ def plan_by_name(
         raise CatalogError(f"{unknown} As a place: {error}") from None
 
 
-def describe_by_name(request: Request, profile: Profile, folder: Folder) -> None:
+def describe_by_name(request: Request, profile: Profile, folder: ResultFolder) -> None:
     """Write the description and the outlines of a glacier, unless the folder has them."""
     before = read_record(folder.path / DESCRIPTION)
     is_same = is_same_glacier(request.glacier, before)

@@ -22,7 +22,7 @@ from gdiv.scenes.grid import study_grid
 from gdiv.scenes.sources import default_source, resolve_source, split_source
 from gdiv.study import naming
 from gdiv.study.parameters import join_words
-from gdiv.study.records import DESCRIPTION, Folder
+from gdiv.study.records import DESCRIPTION, ResultFolder
 from gdiv.study.results import EARLIER_RECORDS, RUN, list_earlier, with_stored_crs
 from gdiv.study.site import Site
 from gdiv.study.study import FIRST, RUNNER, Study, read_runner
@@ -130,7 +130,7 @@ def begin_study(
     request, folder = read_request(glacier, profile, source, workspace, years, season, FIRST)
     runner = read_runner(folder)
     with nullcontext() if runner.folder else holding(folder, WORKSPACE):
-        settle(request, profile, Folder(Replaced(folder, runner.overwrite, runner.place)))
+        settle(request, profile, ResultFolder(Replaced(folder, runner.overwrite, runner.place)))
     study = open_study(request.glacier, profile, request.source, folder, FIRST)
     if study.site.is_twin:
         render_scenes(study)
@@ -215,7 +215,7 @@ def _name_run(glacier: str, profile: str, source: str) -> str:
     return f"{glacier}-{profile}{label}"
 
 
-def settle(request: naming.Request, profile: str, folder: Folder) -> None:
+def settle(request: naming.Request, profile: str, folder: ResultFolder) -> None:
     """Make a locked folder that of a request, after checking that its study can begin."""
     if request.glacier not in load_catalog().glaciers:
         naming.describe_by_name(request, load_catalog().profiles[profile], folder)
@@ -231,7 +231,7 @@ def settle(request: naming.Request, profile: str, folder: Folder) -> None:
     claim(request, profile, folder)
 
 
-def claim(request: naming.Request, profile: str, folder: Folder) -> None:
+def claim(request: naming.Request, profile: str, folder: ResultFolder) -> None:
     """Set the results of an earlier release aside, and note the arguments that open the study."""
     if outputs := list_earlier(folder.path):
         folder.set_aside([*outputs, *EARLIER_RECORDS])

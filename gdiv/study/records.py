@@ -41,7 +41,7 @@ ADVICE = {"": "save it again", "region": "repeat gdiv region", "gdiv run": "repe
 DAMAGED = "damaged"
 
 
-class Folder:
+class ResultFolder:
     """The results of a study, each named by its path, such as ``data/stack.zarr``.
 
     `hash_input` gives the present hash of an input that is no result, by its name. Without it, such
@@ -182,7 +182,7 @@ class Folder:
         """Move files to ``replaced``. Only gdiv's own are removed instead, if that is asked for."""
         for name in names:
             record = self.record(name)
-            is_taken = Folder(Replaced(self.replaced.place)).locate(name).exists()
+            is_taken = ResultFolder(Replaced(self.replaced.place)).locate(name).exists()
             if record and is_taken:  # by a cell that is repeated
                 self.replaced = Replaced(self.path, self.replaced.overwrite)
             is_discarded = self.replaced.overwrite and not self.find_damage(name)
@@ -193,7 +193,7 @@ class Folder:
             if replaced.set_aside([Path(name).name if storage else name], storage):
                 self.describe_place()
                 if record:  # for `gdiv clean`; no input can be checked there
-                    kept = Folder(Replaced(replaced.place))
+                    kept = ResultFolder(Replaced(replaced.place))
                     kept._write_record(name, record | {"results": {}, "inputs": {}})
             self._record_file(name).unlink(missing_ok=True)
 

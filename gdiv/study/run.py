@@ -33,7 +33,13 @@ from gdiv.study.parameters import (
     is_long,
     join_words,
 )
-from gdiv.study.records import UNFINISHED, Folder, Record, choose_storage, remove_empty_folders
+from gdiv.study.records import (
+    UNFINISHED,
+    Record,
+    ResultFolder,
+    choose_storage,
+    remove_empty_folders,
+)
 from gdiv.study.study import FIRST, READ, RUNNER, Runner, Study
 
 #: Parameters of every notebook; the command has an option for each.
@@ -128,7 +134,7 @@ def run_study(
         connect()
         replaced = Replaced(folder, overwrite)
         if FIRST in chosen:
-            opening.settle(request, profile, Folder(replaced))
+            opening.settle(request, profile, ResultFolder(replaced))
         study = opening.open_study(request.glacier, profile, request.source, folder)
         study.results.replaced = replaced
         choose_storage(folder, store)

@@ -42,7 +42,7 @@ from gdiv.scenes.masks import ice_window
 from gdiv.scenes.rasters import DamageError
 from gdiv.scenes.stac_items import MARKS, dictionary, is_synthetic
 from gdiv.study import parameters, results
-from gdiv.study.records import UNFINISHED, Folder, Record
+from gdiv.study.records import UNFINISHED, Record, ResultFolder
 from gdiv.study.site import Site
 
 if TYPE_CHECKING:
@@ -116,7 +116,7 @@ class Study:
         self.profile = profile
         self._runner = read_runner(site.folder)
         replaced = Replaced(site.folder, self._runner.overwrite, self._runner.place)
-        self.results = Folder(replaced, self._hash_input)
+        self.results = ResultFolder(replaced, self._hash_input)
         self.results.execution = self._runner.execution
         #: Hashes of the results, and of the other inputs, that have been read.
         self._opened: dict[str, Any] = {}
@@ -494,7 +494,7 @@ class Study:
                 yield draft
             self._opened.pop(file, None)
             if not self.notebook:  # its profile may be another one, which outdates no page
-                Folder(self.results.replaced).retire_answers()
+                ResultFolder(self.results.replaced).retire_answers()
             elif not self._runner.execution or self.results.record(file)["hash"] != before:
                 self.results.retire_answers()
 

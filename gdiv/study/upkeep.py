@@ -24,7 +24,7 @@ from gdiv.study.records import (
     RECORDS,
     STORAGE,
     UNFINISHED,
-    Folder,
+    ResultFolder,
     choose_storage,
     open_storage,
     remove_empty_folders,
@@ -43,7 +43,7 @@ CHECKPOINT = re.compile(rf"(raft|joint)(-replaced(-\d+)?\.safetensors|\.safetens
 
 def is_study(folder: Path) -> bool:
     """Recognise the folder of a study of any release."""
-    has_records = Folder(Replaced(folder)).records() or list_earlier(folder)
+    has_records = ResultFolder(Replaced(folder)).records() or list_earlier(folder)
     has_arguments = {"glacier", "profile", "catalog"} <= read_record(folder / ARGUMENTS).keys()
     return bool(has_records or has_arguments or (folder / SPARE).exists())
 
@@ -74,7 +74,7 @@ def is_unfinished(folder: Path) -> bool:
     return bool(list_files(folder / UNFINISHED))
 
 
-def _open_folder(folder: Path) -> Folder:
+def _open_folder(folder: Path) -> ResultFolder:
     """Open the results with their inputs, unless the catalog or the scenes are elsewhere now."""
     arguments = read_record(folder / ARGUMENTS)
     catalog = arguments.get("catalog") and str(folder / arguments["catalog"])
@@ -83,7 +83,7 @@ def _open_folder(folder: Path) -> Folder:
         study = open_study(arguments["glacier"], arguments["profile"], source, folder)
         study.site.services  # noqa: B018  (they are read while the catalog is named)
         return study.results
-    return Folder(Replaced(folder))
+    return ResultFolder(Replaced(folder))
 
 
 def _find_unreadable(path: Location, is_hashed: bool) -> str:
@@ -120,7 +120,7 @@ def clean_study(folder: Path) -> list[str]:
 
 def _remove_results(folder: Path) -> None:
     """Remove gdiv's own files. The records go last, so that a killed call can be repeated."""
-    results, outputs = Folder(Replaced(folder)), list_earlier(folder)
+    results, outputs = ResultFolder(Replaced(folder)), list_earlier(folder)
     records = results.records()
 
     # 1. Results that are as they were written.

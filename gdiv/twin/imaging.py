@@ -2,34 +2,38 @@
 
 Texture moves with the ice. A scene samples the lattice of the reference date at the material point
 that has moved to each pixel, so the displacement between two scenes is exact, regardless of the
-interpolation of the texture.
+interpolation of the texture. Azimuths are in degrees, clockwise from north.
 """
 
 from datetime import date
 from typing import NamedTuple
 
+import cv2
 import numpy as np
 import numpy.typing as npt
+from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import TwinConditions
-from gdiv.pixels.arrays import Component, Image
+from gdiv.pixels.arrays import Component, Image, Mask
 from gdiv.pixels.sampling import pixel_grid
+from gdiv.pixels.textures import smooth_field
 from gdiv.pixels.warping import interpolate, interpolate_spline
 from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, twin_of
 from gdiv.twin.ice import advect
-from gdiv.twin.surface import (
-    SCL,
-    confuse_classes,
-    draw_clouds,
-    draw_texture,
-    illuminate,
-    mix,
-    spectrum,
-)
-from gdiv.twin.world import AGEING_YEARS, World
+from gdiv.twin.world import AGEING_YEARS, World, draw_texture, mix, spectrum
 
-# All numbers were chosen by eye.
+#: Classes of the scene classification of Sentinel-2's level 2A (ESA, Sen2Cor).
+SCL = {
+    "shadow": 2,
+    "cloud_shadow": 3,
+    "plants": 4,
+    "ground": 5,
+    "cloud": 9,
+    "cirrus": 10,
+    "snow": 11,
+}
+# All further numbers were chosen by eye.
 # Sun at the time of Sentinel-2's pass, about 10:30 local time; it is highest early in the season.
 SUN_ELEVATION = 62  # degrees, the highest of the season
 SUN_DESCENT = 28  # degrees, times a power of the fraction of the season from the peak
@@ -55,6 +59,22 @@ FRESH_GAPS = 0.3  # cover that patches remove
 SNOW_PATCHES = 0.05  # of log-brightness
 SNOW_GRAIN = 0.03  # of log-brightness
 SNOW_HIDES = 0.75  # fraction of the contrast of standing crevasses
+# Light.
+SHADOW_REACH = 60  # pixels, the farthest ridge that casts a shadow
+SHADOW_STEP = 2  # pixels between the distances searched for ridges
+# Fraction of the light from the sky: the same for all bands, or for blue, green, red and near
+# infrared, since air scatters blue light most.
+SKY_LIGHT = (0.16, 0.16, 0.16, 0.16)
+BAND_SKY_LIGHT = (0.28, 0.20, 0.14, 0.08)
+PENUMBRA = 0.6  # pixels, sigma
+MAX_LIGHT = 1.9  # relative to flat ground
+# Clouds.
+CLOUD_LENGTH = 2000  # m, correlation length of the largest clouds
+CLOUD_OCTAVES = 6
+MIN_CLOUD_LENGTH = 2  # pixels
+MAX_COVER = 0.999  # fraction of a scene
+CLOUD_EDGE = 0.35  # of the cloud field's spread, from clear to opaque
+SHADOW_OFFSET = 700  # m from a cloud to its shadow: a base of about 1 km under a July sun
 # Atmosphere and sensor.
 CLOUD_SHADOW = 0.65  # fraction of the light that a cloud blocks
 GAIN_SPREAD = 0.04  # sigma of the gain between scenes
@@ -71,6 +91,10 @@ SHADOW_MIN = 0.5  # fraction of the pixel in shadow
 CLOUD_SHADOW_MIN = 0.25  # opacity
 CIRRUS_MIN = 0.06  # opacity
 CLOUD_MIN = 0.3  # opacity
+# Misclassifications most often reported for Sen2Cor, and the length of their patches in pixels of
+# 20 m.
+CONFUSIONS = {"snow": "cloud", "ground": "shadow", "cloud": "snow", "cirrus": "snow"}
+CONFUSION_LENGTH = 6
 
 
 class TwinImage(NamedTuple):
@@ -210,3 +234,75 @@ def _measure(reflectance: Image, conditions: TwinConditions, rng: np.random.Gene
     level = np.array(BAND_NOISE if conditions.band_light else NOISE)[:, None, None]
     noise = level * rng.normal(size=reflectance.shape)
     return np.clip(gain * reflectance + haze + stripes + noise, *REFLECTANCE_RANGE)
+
+
+def illuminate(
+    elevation: Image, spacing: float, sun_azimuth: float, sun_elevation: float, band_light: bool
+) -> tuple[Image, Mask]:
+    """Compute the light ``(4, H, W)`` relative to flat ground, and the shadows of ridges.
+
+    With `band_light`, each band has its own sky light.
+    """
+    azimuth = np.radians(sun_azimuth)
+    height = np.radians(sun_elevation)
+    # Horizontal direction towards the sun, as (column, row).
+    direction = (np.sin(azimuth), -np.cos(azimuth))
+    slope_south, slope_east = np.gradient(elevation, spacing)
+    # Cosine of the angle between the sun and the normal of the slope.
+    rise = direction[0] * slope_east + direction[1] * slope_south
+    normal = np.sqrt(1 + slope_east**2 + slope_south**2)
+    cosine = (np.sin(height) - np.cos(height) * rise) / normal
+    shadow = _cast_shadow(elevation, spacing, direction, height)
+    direct = np.where(shadow, 0, np.maximum(cosine, 0)) / np.sin(height)
+    sun = ndimage.gaussian_filter(direct, PENUMBRA)
+    sky = np.array(BAND_SKY_LIGHT if band_light else SKY_LIGHT, np.float32)[:, None, None]
+    light = sky + (1 - sky) * sun
+    return light.clip(0, MAX_LIGHT), shadow
+
+
+def _cast_shadow(
+    elevation: Image, spacing: float, direction: tuple[float, float], height: float
+) -> Mask:
+    """Find the ground that a ridge shades from a sun at `height` (radian) in a direction."""
+    shadow = np.zeros(elevation.shape, bool)
+    ground, size = elevation.astype(np.float32), elevation.shape[::-1]
+    for step in range(SHADOW_STEP, SHADOW_REACH, SHADOW_STEP):
+        # The ground `step` pixels towards the sun from each pixel.
+        centre = (np.array(size) - 1) / 2 + step * np.array(direction)
+        ridge = cv2.getRectSubPix(ground, size, centre.tolist())
+        shadow |= ridge - ground > float(step * spacing * np.tan(height))
+    return shadow
+
+
+def draw_clouds(
+    shape: tuple[int, int], cover: float, spacing: float, azimuth: float, rng: np.random.Generator
+) -> tuple[Image, Image]:
+    """Draw the opacity of clouds over about the fraction `cover`, and of their visible shadows."""
+    if cover <= 0:
+        return np.zeros(shape, np.float32), np.zeros(shape, np.float32)
+    field: Image = np.zeros(shape, np.float32)
+    for octave in range(CLOUD_OCTAVES):
+        length = max(CLOUD_LENGTH / spacing / 2**octave, MIN_CLOUD_LENGTH)
+        field = field + 2.0**-octave * smooth_field(shape, length, rng)
+    threshold = np.quantile(field, 1 - min(cover, MAX_COVER))
+    opacity = np.clip((field - threshold) / CLOUD_EDGE, 0, 1)
+    angle, distance = np.radians(azimuth), SHADOW_OFFSET / spacing
+    # Direction away from the sun, as (row, column).
+    offset = (distance * np.cos(angle), -distance * np.sin(angle))
+    shadow = ndimage.shift(opacity, offset, order=1)
+    return opacity.astype(np.float32), (shadow * (1 - opacity)).astype(np.float32)
+
+
+def confuse_classes(
+    classes: npt.NDArray[np.uint8], fraction: float, rng: np.random.Generator
+) -> npt.NDArray[np.uint8]:
+    """Misclassify patches that cover a fraction of the scene; without any, `rng` is not used."""
+    if not fraction:
+        return classes
+    height, width = classes.shape
+    patches = smooth_field((height, width), CONFUSION_LENGTH, rng)
+    wrong = patches > np.quantile(patches, 1 - fraction)
+    table = np.arange(max(SCL.values()) + 1, dtype=np.uint8)
+    for own, other in CONFUSIONS.items():
+        table[SCL[own]] = SCL[other]
+    return np.where(wrong, table[classes], classes)

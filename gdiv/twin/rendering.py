@@ -38,10 +38,9 @@ from gdiv.twin.acquisitions import (
     twin_of,
 )
 from gdiv.twin.ice import advect
-from gdiv.twin.imaging import TwinImage, image_world
-from gdiv.twin.surface import BANDS, SCL
+from gdiv.twin.imaging import SCL, TwinImage, image_world
 from gdiv.twin.truth import write_truth
-from gdiv.twin.world import World
+from gdiv.twin.world import BANDS, World
 
 #: Maximum number of scenes rendered in parallel; each needs memory for all of its layers.
 MAX_PARALLEL = 4

@@ -1,4 +1,8 @@
-"""The world that all scenes of a twin show: ice, valley walls and textures."""
+"""The world that all scenes of a twin show: ice, valley walls and textures.
+
+Random fields come from a ``numpy.random.Generator``, so the order of the calls matters. Lengths
+and `spacing`, the size of a pixel, are in metres.
+"""
 
 from datetime import date
 
@@ -8,17 +12,41 @@ from scipy import ndimage
 
 from gdiv.catalog import Glacier
 from gdiv.pixels.arrays import Image
-from gdiv.pixels.textures import smooth_field
+from gdiv.pixels.textures import fractal_texture, smooth_field
 from gdiv.twin.acquisitions import STANDING_KEY, WORLD_KEY, Patterns, clock_of, twin_of
 from gdiv.twin.ice import Ice, vary_branches
-from gdiv.twin.surface import draw_relief, draw_texture, mix
 
+#: Bands of a scene, in this order.
+BANDS = ("blue", "green", "red", "nir")
+#: Surface reflectance in the order of `BANDS`, rounded from Sentinel-2 scenes of Alpine tongues
+#: in July.
+SPECTRA = {
+    "ice": (0.36, 0.36, 0.34, 0.29),
+    "debris": (0.13, 0.145, 0.155, 0.185),
+    "rock": (0.12, 0.135, 0.15, 0.19),
+    "plants": (0.035, 0.06, 0.045, 0.30),
+    "snow": (0.88, 0.87, 0.85, 0.76),
+    "cloud": (0.66, 0.65, 0.64, 0.66),
+}
+#: Rows and columns of a periodic texture.
+TEXTURE_SIZE = 512
 #: Textures of the ageing of the surface; one replaces the other every year.
 AGEING_YEARS = 8
 # All numbers were chosen by eye.
 LATTICE_MARGIN = 12  # pixels beyond the farthest travel, for interpolation
 MAX_PAD = 400  # pixels, so that the lattice of a very fast glacier fits into memory
 RELIEF_SMOOTHING = 300  # m, sigma; errors of an elevation model are smooth
+# Relief; factors are relative to the height of the walls.
+WALL_SCALE = 0.9  # distance over which a wall rises by 1 - 1/e of its height
+WALL_LEVEL = 0.85  # height of the walls
+BROAD_AMPLITUDE = 0.25  # of broad shoulders
+BROAD_LENGTH = 1500  # m, correlation length of the shoulders
+RIDGE_AMPLITUDE = 0.42  # of ridges and gullies
+RIDGE_LENGTH = 700  # m, correlation length of the largest ridges
+RIDGE_OCTAVES = 5
+RIDGE_LEVEL = 0.8  # approximate mean of the absolute value of unit Gaussian noise
+ROUGHNESS = 18  # m, of the smallest relief
+ROUGHNESS_SLOPE = 1.7  # of its spectrum
 # Stable ground.
 PATCH_LENGTHS = (400, 90)  # m, correlation lengths of patches of snow and plants
 PATCH_RATIO = 0.5  # amplitude of the small patches over that of the large
@@ -176,3 +204,48 @@ class World:
 def _spline(lattice: Image) -> Image:
     """Cubic spline coefficients of a lattice."""
     return ndimage.spline_filter(lattice, mode="nearest").astype(np.float32)
+
+
+def draw_texture(
+    shape: tuple[int, int],
+    slope: float,
+    rng: np.random.Generator,
+    anisotropy: float = 1.0,
+    angle: float = 0.0,
+) -> Image:
+    """Draw a `fractal_texture` that is repeated every `TEXTURE_SIZE` pixels."""
+    texture = fractal_texture(TEXTURE_SIZE, slope, rng, anisotropy, angle)
+    rows, columns = (np.arange(size) % TEXTURE_SIZE for size in shape)
+    return texture[np.ix_(rows, columns)]
+
+
+def spectrum(name: str) -> Image:
+    """Reflectance ``(4, 1, 1)`` of a surface in `BANDS`, to multiply with an image."""
+    return np.asarray(SPECTRA[name], np.float32)[:, None, None]
+
+
+def mix(fractions: dict[str, Image]) -> Image:
+    """Reflectance ``(4, H, W)`` of surfaces that share a pixel; areas need not sum to 1."""
+    total = np.sum(list(fractions.values()), axis=0)
+    parts = [spectrum(name) * (part / total) for name, part in fractions.items()]
+    return np.sum(parts, axis=0)
+
+
+def draw_relief(
+    distance: Image, ice_elevation: Image, height: float, spacing: float, rng: np.random.Generator
+) -> Image:
+    """Elevation of valley walls, `height` above the ice, from the `distance` to the ice."""
+    shape = distance.shape
+    wall = 1 - np.exp(-np.maximum(distance, 0) / (WALL_SCALE * height))
+    broad = smooth_field(shape, BROAD_LENGTH / spacing, rng)
+    ridges: Image = np.zeros(shape, np.float32)
+    for octave in range(RIDGE_OCTAVES):  # the absolute value of smooth noise has creases
+        field = smooth_field(shape, RIDGE_LENGTH / spacing / 2**octave, rng)
+        ridges = ridges + 2.0**-octave * (RIDGE_LEVEL - np.abs(field))
+    rough = draw_texture(shape, ROUGHNESS_SLOPE, rng)
+    return (
+        ice_elevation
+        + height * wall * (WALL_LEVEL + BROAD_AMPLITUDE * broad)
+        + RIDGE_AMPLITUDE * height * wall * ridges
+        + ROUGHNESS * np.sqrt(wall) * rough
+    )

@@ -20,6 +20,8 @@ def outlines(tmp_path, glacier):
     return path
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_other_options_or_outlines_do_not_silently_reuse_the_old_catalog(
     outlines, twin_folder, tmp_path, capsys
 ):

@@ -38,7 +38,7 @@ def install_broken_kernel(folder):
 
 
 @pytest.mark.slow
-@pytest.mark.core
+@pytest.mark.push
 def test_a_copy_is_trusted_and_has_its_parameters_and_no_path_or_secret(run, tiny):
     code = "import os\nprint(os.getcwd(), 'https://me:' + 'sec' + 'ret@a.org/b?key=1')"
     label = 'Glacier "du" Miné  # 2'

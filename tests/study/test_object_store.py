@@ -44,13 +44,15 @@ def bucket(emulator, monkeypatch, request):
     files.rm(url, recursive=True)
 
 
-@pytest.fixture(params=[pytest.param("s3", marks=pytest.mark.slow), "folder"])
+@pytest.fixture(params=["s3", "folder"])
 def store(request, tmp_path):
     return (
         f"{request.getfixturevalue('bucket')}/run" if request.param == "s3" else f"{tmp_path}/all"
     )
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_store_has_the_datasets_and_those_that_they_replace(tiny, store):
     tiny.run(store=store)
     assert tiny.run() == []
@@ -71,6 +73,8 @@ def test_a_store_has_the_datasets_and_those_that_they_replace(tiny, store):
     assert not (storage / "cube.zarr").exists()
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_cleaning_removes_a_store_unless_the_user_has_a_dataset_there(tiny, store):
     tiny.run("01,02", store=store)
     storage = open_storage(tiny.folder)

@@ -81,6 +81,8 @@ def test_only_a_run_by_hand_that_changes_something_is_undone(done):
     assert "sobel" in read_text_of(done.begin("05"), "paper-labels")
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_notebook_follows_what_it_reads_after_its_last_save(tiny):
     tiny.edit("02", then="study.stakes()")
     tiny.run()
@@ -89,6 +91,8 @@ def test_a_notebook_follows_what_it_reads_after_its_last_save(tiny):
     assert tiny.run() == ["02"]
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_result_that_is_no_longer_made_is_set_aside(tiny):
     tiny.edit("03", then="if study.setting('max_pairs') == 1: study.save('series', table(''))")
     tiny.run()
@@ -111,6 +115,8 @@ def test_damage_repeats_only_its_notebook(done):
     assert done.run() == ["03"]
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_failed_notebook_reuses_its_datasets_and_a_forced_one_does_not(tiny):
     tiny.edit("04", then=COUNTED)
     (tiny.root / "fails").touch()
@@ -123,6 +129,8 @@ def test_a_failed_notebook_reuses_its_datasets_and_a_forced_one_does_not(tiny):
     assert tiny.run("4") == ["04"] and (tiny.root / "calls").read_text() == "xxxx"
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_resumed_notebook_does_not_apply_a_step_twice(tiny):
     code = """
 first = study.save("mine", dataset("").chunk())
@@ -136,6 +144,8 @@ assert (study.folder.parent / "mended").exists()"""
     assert (tiny.begin("03").open("mine").v == 2).all()
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_scenes_that_a_service_failed_to_give_are_tried_again(tiny, monkeypatch):
     code = "table('').assign(reason=(study.folder.parent / 'reason').read_text())"
     tiny.edit("01", 'table(f"area {study.outline().area.sum():.0f}")', code)
@@ -245,6 +255,8 @@ def test_a_read_only_study_opens_but_refuses_to_save(done, monkeypatch):
             call()
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_long_training_needs_consent_only_if_it_would_run(tiny):
     tiny.change("train_steps", 10**7)
     with pytest.raises(StudyError, match="--train-on-cpu"):

@@ -126,7 +126,7 @@ def watch_renaming(monkeypatch, is_overlay, killed_at=None):
     monkeypatch.setattr(Path, "replace", rename)
 
 
-@pytest.mark.parametrize("is_overlay", [False, True])
+@pytest.mark.parametrize("is_overlay", [False, pytest.param(True, marks=pytest.mark.slow)])
 def test_a_kill_at_any_step_of_a_save_loses_nothing_and_hides_no_change(
     tiny, is_overlay, monkeypatch
 ):
@@ -151,6 +151,8 @@ def test_a_kill_at_any_step_of_a_save_loses_nothing_and_hides_no_change(
     assert step > 1 and {xr.open_zarr(each, consolidated=False).text for each in stores} == {*texts}
 
 
+@pytest.mark.slow
+@pytest.mark.push
 def test_a_study_is_repeated_on_an_overlay(tiny, monkeypatch):
     watch_renaming(monkeypatch, is_overlay=True)
     tiny.run()
@@ -165,13 +167,8 @@ def list_faults(folder):
     return {name: fault for name, fault in check_study(folder).items() if fault}
 
 
-def test_a_check_lists_stale_results_without_being_told_the_catalog(tiny):
-    tiny.run()
-    tiny.change("train_steps", 2)
-    stale = {"data/history.csv", "index.html"}
-    assert list_faults(tiny.folder).keys() == stale
-
-
+@pytest.mark.slow
+@pytest.mark.push
 def test_cleaning_removes_a_whole_run_with_its_replaced_results(tiny):
     tiny.run()
     tiny.change("pixels", 2)

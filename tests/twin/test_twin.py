@@ -20,8 +20,8 @@ from gdiv.pixels.sampling import pixel_grid
 from gdiv.scenes.grid import study_grid
 from gdiv.twin.acquisitions import Acquisition, Clock, plan_acquisitions
 from gdiv.twin.ice import DEPTH_FACTOR, SMOOTHING, Ice, advect
+from gdiv.twin.imaging import illuminate
 from gdiv.twin.rendering import render_acquisitions
-from gdiv.twin.surface import illuminate
 from gdiv.twin.truth import read_truth, true_velocity
 
 PAIR = [Acquisition(date(2020, 8, 3)), Acquisition(date(2021, 8, 3))]
