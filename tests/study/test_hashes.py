@@ -35,7 +35,7 @@ def test_a_large_file_is_read_again_only_after_a_change(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     monkeypatch.setattr(hashes, "hash_file", lambda path: reads.append(path) or hash_file(path))
     (path := tmp_path / "scene").write_bytes(b"a" * hashes.LARGE)
-    while not (tmp_path / "gdiv").exists():  # a file of this very moment may still change
+    while not any(tmp_path.rglob("*.json")):  # a file of this very moment may still change
         first = hashes.hash_once(path)
     reads.clear()
     assert hashes.hash_once(path) == first
