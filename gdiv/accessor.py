@@ -16,9 +16,8 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from gdiv.checks.places import Where
-    from gdiv.maps.shapes import Places
-    from gdiv.maps.thickness import Thickness
+    from gdiv.checks.stake_files import Where
+    from gdiv.maps.overlays import Places, Thickness
 
 
 @xr.register_dataset_accessor("gdiv")
@@ -147,10 +146,10 @@ class GdivAccessor:
         Path
             The file or folder.
         """
-        from gdiv.maps.targets import Request, export_velocity
+        from gdiv.maps.targets import export_velocity
 
-        request = Request(year, grid, crs, resolution, dem, keep_flagged, overwrite)
-        return export_velocity(self._require("vx", "vy"), target, Path(path), request)
+        options = year, grid, crs, resolution, dem, keep_flagged, overwrite
+        return export_velocity(self._require("vx", "vy"), target, Path(path), *options)
 
     @expanding_home
     def to_report(
@@ -182,8 +181,8 @@ class GdivAccessor:
         from gdiv.figures.report_contents import Contents, Context
 
         velocity = self._require_map("vx", "vy", "v_error")
-        velocity = velocity.sel(y=self._given.y.values)  # rows in the order of the image
-        return write_report(Contents(velocity, Context(name, image, stakes=stakes)), Path(path))
+        context = Context(name, self._north_up(image), stakes=stakes)
+        return write_report(Contents(velocity, context), Path(path))
 
     def mean_over_time(self) -> xr.Dataset:
         """Average the years of a stack, weighted by their lengths.
@@ -269,13 +268,14 @@ class GdivAccessor:
         >>> table = velocity.gdiv.series((8.387, 46.589))  # doctest: +SKIP
         >>> figure = gdiv.figures.plot_series(table)  # doctest: +SKIP
         """
-        from gdiv.checks.places import read_where
+        from gdiv.checks.stake_files import read_where
         from gdiv.maps.gates import Column
         from gdiv.maps.series import compute_series
 
         velocity = self._require("vx", "vy")
         column = None if thickness is None else Column(thickness, thickness_error, depth_factor)
-        return compute_series(velocity, read_where(where, velocity), column)
+        features = None if where is None else read_where(where, velocity)
+        return compute_series(velocity, features, column)
 
     @expanding_home
     def area_means(self, areas: Places | None = None, length: float | None = None) -> pd.DataFrame:
@@ -317,8 +317,7 @@ class GdivAccessor:
             One line from the head to the terminus, in the CRS of the velocity. It ends earlier
             where the vectors of a snout point up the valley.
         """
-        from gdiv.maps.along_line import fullest_field
-        from gdiv.maps.main_branch import find_centreline
+        from gdiv.maps.centrelines import find_centreline, fullest_field
 
         return find_centreline(fullest_field(self._require("vx", "vy")), through)
 
@@ -338,7 +337,7 @@ class GdivAccessor:
         xarray.Dataset
             Every map along ``distance`` (m), with ``x`` and ``y``; NaN outside the outline.
         """
-        from gdiv.maps.along_line import sample_profile
+        from gdiv.maps.centrelines import sample_profile
 
         return sample_profile(self._require("vx", "vy"), line, step)
 
@@ -459,8 +458,8 @@ class GdivAccessor:
         """
         from gdiv.figures import plot_velocity
 
-        velocity = self._require_dated("vx", "vy", "v_error")
-        return _finish(plot_velocity(velocity, max_speed, image), velocity)
+        velocity = self._require_map("vx", "vy", "v_error")
+        return _finish(plot_velocity(velocity, max_speed, self._north_up(image)), velocity)
 
     @expanding_home
     def plot_map(
@@ -494,20 +493,20 @@ class GdivAccessor:
         """
         from gdiv.figures import plot_speed_map
 
-        velocity = self._require_dated("vx", "vy")
+        velocity = self._require_map("vx", "vy")
+        image = self._north_up(image)
         figure = plot_speed_map(velocity, max_speed, image, ax=ax, stakes=stakes, gates=gates)
         return figure if ax else _finish(figure, velocity)
 
-    def _require_dated(self, *names: str) -> xr.Dataset:
-        from gdiv.maps.periods import with_own_period
-
-        return with_own_period(self._require_map(*names))
+    def _north_up(self, image: Any) -> Any:
+        """Turn an image on the grid of the dataset in the way that `_require` turns the maps."""
+        return image[::-1] if image is not None and self._given.y[0] < self._given.y[-1] else image
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
         from gdiv.maps.export import north_up
+        from gdiv.maps.overlays import in_metres_per_year
         from gdiv.maps.products import speed
-        from gdiv.maps.quantities import in_metres_per_year
 
         dataset = north_up(in_metres_per_year(self._dataset))
         if "v" not in dataset and {"vx", "vy"} <= set(dataset):
@@ -518,10 +517,12 @@ class GdivAccessor:
         return dataset
 
     def _require_map(self, *names: str) -> xr.Dataset:
+        from gdiv.maps.periods import with_own_period
+
         dataset = self._require(*names)
         for name in set(dataset.v.dims) - {"y", "x"}:
             raise ValueError(f"the dataset has several maps; choose one, such as isel({name}=0)")
-        return dataset
+        return with_own_period(dataset)
 
 
 def _finish(figure: Figure, velocity: xr.Dataset) -> Figure:

@@ -18,10 +18,16 @@ from gdiv.base.files import cache_folder
 from gdiv.base.home import expand_home
 from gdiv.base.installation import checkout
 from gdiv.base.safe_writing import replacing
-from gdiv.checks import swiss_references as references
 from gdiv.checks.originals import DataError, download
-from gdiv.checks.swiss_references import write_surveys
-from gdiv.checks.swiss_scenes import CROPS, write_aletsch, write_stack
+from gdiv.checks.swiss_references import (
+    DEVELOPMENT_SITES,
+    MILLAN_CREDIT,
+    MILLAN_GRIDS,
+    TEST_SITES,
+    read_cells,
+    write_surveys,
+)
+from gdiv.checks.swiss_scenes import CROPS, write_stack
 
 #: Environment variable that names the user's own folder; by default ``shared`` beside a checkout.
 FOLDER_VARIABLE = "GDIV_DATA"
@@ -36,7 +42,6 @@ RHONE_GPS = "swiss/rhone-gps.csv"
 RHONE_TEST_GPS = "sources/rhone-gps-test.csv"
 SILVRETTA_GPS = "more-ice/silvretta-gps.csv"
 MILLAN = "more-ice/millan"
-ALETSCH = "real/aletsch-2020-07"
 
 
 class Conversion(NamedTuple):
@@ -48,17 +53,16 @@ class Conversion(NamedTuple):
 
 def _write_millan(originals: Sequence[Path], folder: Path) -> None:
     folder.mkdir()
-    for glacier, number in references.MILLAN_GRIDS.items():
-        cells = references.read_cells(originals[number], fetch_stack(glacier) / "outline.geojson")
+    for glacier, number in MILLAN_GRIDS.items():
+        cells = read_cells(originals[number], fetch_stack(glacier) / "outline.geojson")
         cells.to_csv(folder / f"{glacier}.csv", index=False)
-    (folder / "NOTE.md").write_text(references.MILLAN_CREDIT, "utf-8")
+    (folder / "NOTE.md").write_text(MILLAN_CREDIT, "utf-8")
 
 
 SETS = {
     **{name: Conversion(name, partial(write_stack, key)) for key, name in STACKS.items()},
-    ALETSCH: Conversion(ALETSCH, write_aletsch),
-    RHONE_GPS: Conversion("gps", partial(write_surveys, "rhone", references.DEVELOPMENT_SITES)),
-    RHONE_TEST_GPS: Conversion("gps", partial(write_surveys, "rhone", references.TEST_SITES)),
+    RHONE_GPS: Conversion("gps", partial(write_surveys, "rhone", DEVELOPMENT_SITES)),
+    RHONE_TEST_GPS: Conversion("gps", partial(write_surveys, "rhone", TEST_SITES)),
     SILVRETTA_GPS: Conversion("gps", partial(write_surveys, "silvretta", ())),
     MILLAN: Conversion(MILLAN, _write_millan),
 }
@@ -72,18 +76,7 @@ def find_own(name: str) -> Path | None:
 
 
 def find_set(name: str) -> Path | None:
-    """Find real data that are already on this machine.
-
-    Parameters
-    ----------
-    name : str
-        Name of the set, such as ``"swiss/rhone"``.
-
-    Returns
-    -------
-    Path or None
-        Its file or folder. Nothing is downloaded.
-    """
+    """Find a set that is already on this machine; nothing is downloaded."""
     cached = _cache() / name
     return find_own(name) or (cached if cached.exists() else None)
 

@@ -14,7 +14,7 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import InputError, redacted, short_message
 from gdiv.catalog import ItsLive
 from gdiv.maps.field import Field
-from gdiv.maps.quantities import SPEED, read_map
+from gdiv.maps.overlays import SPEED, read_map
 from gdiv.maps.rounding import format_value
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import pixel_centres

@@ -1,7 +1,4 @@
-"""Score a map of several years at *sites*: stakes whose surveys are averaged over those years.
-
-Every site then counts once, however often it was surveyed.
-"""
+"""Score a map of several years at *sites*: stakes whose surveys are averaged over those years."""
 
 from collections.abc import Mapping, Sequence
 
@@ -15,9 +12,11 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
 from gdiv.checks.stake_comparison import MIN_OVERLAP, field_around
-from gdiv.checks.stake_scores import MIN_SITES
 from gdiv.checks.surveys import YEAR, has_vectors, surveyed_ends
 from gdiv.maps.years import REPEATS_LABEL, without_years
+
+#: Least number of sites for an interval.
+MIN_SITES = 5
 
 
 def select_sites(
@@ -25,8 +24,8 @@ def select_sites(
 ) -> pd.DataFrame:
     """Average the surveys within the years of a study, at the stakes that lie on its outline.
 
-    Only some methods have vectors beyond the outline, so a stake there would favour those.
-    ``attrs["notes"]`` names what is left out.
+    Each such *site* counts once, however often it was surveyed. Only some methods have vectors
+    beyond the outline, so a stake there would favour those. ``attrs["notes"]`` names the others.
     """
     stakes, notes = stakes.dropna(subset="speed").reset_index(drop=True), []
     surveys = _select_surveys(stakes, glacier)
@@ -34,7 +33,7 @@ def select_sites(
         notes.append(f"outside the years of the study: {listed(sorted(others.year))}")
 
     # A map is read between the middle of a path and its start, in the pixel that is nearest.
-    sites = average_surveys(surveys, glacier)
+    sites = average_surveys(surveys, glacier.crs)
     is_on_ice = np.ones(len(sites), bool)
     for years in (0, 0.5):
         x, y = (sites[axis] - years * sites[f"v{axis}"].fillna(0) for axis in "xy")
@@ -48,19 +47,18 @@ def select_sites(
     return sites
 
 
-def average_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> pd.DataFrame:
-    """Average the surveys within the years of a study, by the name of their stake.
+def average_surveys(surveys: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
+    """Average surveys by the name of their stake, each weighted by its duration.
 
     ``x`` and ``y`` are the middle of the paths, and ``vx`` and ``vy`` are along the axes of the
     map. Surveys without a direction have only a ``speed``, and their first position.
     """
-    surveys = _select_surveys(stakes.dropna(subset="speed"), glacier)
-    table = surveys.geometry.to_crs(glacier.crs).get_coordinates()
+    table = surveys.geometry.to_crs(crs).get_coordinates()
     if surveys.empty or not has_vectors(surveys):
         sites = table.assign(speed=surveys.speed).groupby(surveys["name"]).mean()
         return sites.assign(vx=np.nan, vy=np.nan).astype(float)
 
-    travel = np.stack(surveyed_ends(surveys, glacier.crs), 1) - table
+    travel = np.stack(surveyed_ends(surveys, crs), 1) - table
     direction = np.arctan2(travel.y, travel.x)
     table += travel / 2
     table["vx"] = surveys.speed * np.cos(direction)
@@ -72,7 +70,7 @@ def average_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> pd.DataFrame:
 
 
 def _select_surveys(stakes: gpd.GeoDataFrame, glacier: Glacier) -> gpd.GeoDataFrame:
-    stakes, years = stakes.reset_index(drop=True), glacier.years
+    years = glacier.years
     if not has_vectors(stakes):
         ends = [seasons[-1] for seasons in years.sets.values()]
         return stakes[stakes.year.between(min(ends), max(ends))]
@@ -108,7 +106,7 @@ def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: int | str
     middles = sites[["x", "y"]].to_numpy(float)
     starts = middles - sites[["vx", "vy"]].fillna(0).to_numpy(float) * travel / 2
     field = field_around(without_years(velocity), np.concatenate([middles, starts]), crs)
-    is_inside = field.nearest(np.ones_like(field.ice), middles)
+    is_inside = field.contains(middles)
     sites, starts = sites[is_inside], starts[is_inside]
     vx, vy = np.nan_to_num(field.nearest(field.vectors, starts, np.nan))
 

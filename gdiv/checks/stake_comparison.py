@@ -19,9 +19,15 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.checks.stake_files import read_stake_table
-from gdiv.checks.surveys import StakeError, has_vectors, survey_year, surveyed_ends
-from gdiv.checks.tracks import join_tracks, warn_of_short_surveys
-from gdiv.maps.field import Field, Points
+from gdiv.checks.surveys import (
+    StakeError,
+    has_vectors,
+    join_tracks,
+    survey_year,
+    surveyed_ends,
+    warn_of_short_surveys,
+)
+from gdiv.maps.field import Field, Points, select_around
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import own_periods, stated_period
 from gdiv.maps.years import REPEATS_LABEL, each_year, is_stack, without_years
@@ -145,24 +151,7 @@ def compare_with_stakes(
 def compare_with_surveys(
     velocity: xr.Dataset, stakes: gpd.GeoDataFrame, year: int | None = None, crs: Any = None
 ) -> pd.DataFrame:
-    """Compare as `gdiv.compare_with_stakes` does, with stakes that are read and checked already.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        A stack, its years, or one map.
-    stakes : geopandas.GeoDataFrame
-        Surveys, as a study returns them. They may all lie outside the map.
-    year : int, optional
-        Year of the second survey; by default all stakes are compared.
-    crs : int or str, optional
-        CRS of the velocity, if the dataset has none.
-
-    Returns
-    -------
-    pandas.DataFrame
-        One row per survey.
-    """
+    """Compare as `gdiv.compare_with_stakes` does, with stakes that are read and checked already."""
     crs = require_crs(velocity).rio.crs if crs is None else crs
     maps = _list_maps(velocity, stakes)
     first, last = np.transpose([_find_days(each) for each in maps])
@@ -193,17 +182,12 @@ def _list_maps(velocity: xr.Dataset, stakes: gpd.GeoDataFrame) -> list[xr.Datase
     if not axes:
         return [velocity]
     axis = axes[0]
-    if has_vectors(stakes) and own_periods(velocity) is None:
+    is_dated = own_periods(velocity) if has_vectors(stakes) else "year" in velocity.coords
+    if not is_dated or "year" not in stakes:
         raise StakeError(
-            "the maps of the velocity have no dates; add the coordinates start and end"
+            "the velocity has several maps, which no dates assign to the stakes; "
+            f"add the column year to the stakes, or choose one map, such as isel({axis}=0)"
         )
-    if not has_vectors(stakes) and "year" not in velocity.coords:
-        raise StakeError(
-            "the velocity has several maps, and the stakes have no dates; choose one map, such as "
-            f"isel({axis}=0)"
-        )
-    if "year" not in stakes:
-        raise StakeError("the velocity has several years; add the column year to the stakes")
     return [velocity.isel({axis: number}) for number in range(velocity.sizes[axis])]
 
 
@@ -329,12 +313,7 @@ def _sample(paths: Paths, maps: Sequence[xr.Dataset], crs: Any) -> dict[str, Ser
 
 def field_around(velocity: xr.Dataset, points: Points, crs: Any) -> Field:
     """Read only the part of one map that some points (n, 2) need; it may exceed the memory."""
-    window = {}
-    for axis, positions in zip(("x", "y"), points.T, strict=True):
-        ends = (positions.min(), positions.max()) if positions.size else (0, 0)
-        low, high = sorted(int(abs(velocity[axis].values - end).argmin()) for end in ends)
-        window[axis] = slice(max(low - MARGIN, 0), high + MARGIN + 1)
-    return Field(velocity.isel(window).compute().rio.write_crs(crs))
+    return Field(select_around(velocity, points, MARGIN).compute().rio.write_crs(crs))
 
 
 def _with_vectors(table: pd.DataFrame, travel: Points) -> pd.DataFrame:

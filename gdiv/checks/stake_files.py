@@ -4,19 +4,30 @@ A table has one of three forms (docs/inputs.md): surveys with a vector, position
 speeds with a year. The first two become the standard surveys of `gdiv.checks.surveys`.
 """
 
+import numbers
 import warnings
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeAlias
 
 import geopandas as gpd
 import numpy as np
 import pandas as pd
 import pyproj
+import shapely
+import xarray as xr
 
 from gdiv.base.errors import InputError, listed
 from gdiv.catalog import Glacier
-from gdiv.checks.glamos import is_glamos, open_glamos
-from gdiv.checks.stake_columns import HEADINGS, read_cells, read_column, read_crs, source_of
+from gdiv.checks.stake_columns import (
+    HEADINGS,
+    is_glamos,
+    open_glamos,
+    read_cells,
+    read_column,
+    read_crs,
+    source_of,
+)
 from gdiv.checks.surveys import (
     MAX_SPEED,
     MOTIONS,
@@ -25,8 +36,11 @@ from gdiv.checks.surveys import (
     has_vectors,
     standardise_surveys,
 )
+from gdiv.maps.field import ProductError
+from gdiv.maps.overlays import ANY_SHAPE, Places, read_features
 from gdiv.scenes.companions import TABLE_SUFFIXES, find_companion
-from gdiv.scenes.grid import Box, box_polygon
+from gdiv.scenes.grid import Box, box_polygon, require_crs
+from gdiv.scenes.inventory import POSITION, as_position
 from gdiv.scenes.outlines import read_shapes
 from gdiv.scenes.sheets import read_sheet
 from gdiv.scenes.tables import Table
@@ -39,26 +53,12 @@ LABELS = ("name", "year", "start", "end", "date")
 PAIRS = (("x", "y"), ("end_x", "end_y"), ("vx", "vy"), ("dx", "dy"))
 #: Systems that are recognised by their numbers: degrees, and the Swiss LV95 and LV03.
 RECOGNISED = (4326, 2056, 21781)
+#: Shapes, a table of points, a longitude and a latitude, or a list of these.
+Where: TypeAlias = Places | pd.DataFrame | Sequence[Any]
 
 
 def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:
-    """Read the stakes of a source, or those of the catalog if the source has none.
-
-    Parameters
-    ----------
-    folder : Path
-        Folder of the source, whose table or vector file named ``stakes`` is read if present; or
-        the file itself.
-    glacier : gdiv.catalog.Glacier
-        Entry of the catalog.
-
-    Returns
-    -------
-    geopandas.GeoDataFrame
-        One row per stake and year: ``name``, ``year`` of the second survey, ``speed`` (m/yr) and
-        the position of the first survey. Stakes with dates and a direction also have ``start``,
-        ``end``, ``v_east`` and ``v_north`` (m/yr).
-    """
+    """Read a file of stakes, or that in the folder of a source, or else those of the catalog."""
     path = Path(folder) if Path(folder).is_file() else find_companion(Path(folder), STAKES)
     if path:
         return read_stake_table(path, glacier.bbox, glacier.crs)
@@ -292,3 +292,45 @@ def _warn(stakes: pd.DataFrame, name: str, fate: str) -> None:
     if len(stakes):
         rows = listed(f"{stake} (row {row})" for row, stake in stakes.name.fillna("").items())
         warnings.warn(f"{name}: {fate}: {rows}", stacklevel=2)
+
+
+def read_where(where: Where, velocity: xr.Dataset) -> gpd.GeoDataFrame:
+    """Read features with a ``name`` in the CRS of a velocity."""
+    crs = require_crs(velocity).rio.crs
+    box = velocity[["x", "y"]].rio.write_crs(crs).rio.transform_bounds(4326)
+    is_list = isinstance(where, list | tuple | np.ndarray) and not _is_position(where)
+    places: Any = where if is_list else [where]
+    parts = [_read_one(each, box, crs) for each in places]
+    if not parts:
+        raise ProductError("the list of places is empty; pass at least one, or None for all ice")
+    return pd.concat(parts, ignore_index=True)
+
+
+def _is_position(where: Any) -> bool:
+    is_sequence = isinstance(where, list | tuple | np.ndarray) and len(where) == 2
+    return is_sequence and all(isinstance(each, numbers.Real) for each in where)
+
+
+def _read_one(where: Any, box: Box, crs: Any) -> gpd.GeoDataFrame:
+    if isinstance(where, str) and (match := POSITION.fullmatch(as_position(where.strip()))):
+        where = float(match[1]), float(match[2])
+    if _is_position(where):
+        where = _as_point(where[0], where[1], box)
+    elif isinstance(where, str | Path) and Path(where).suffix.lower() in TABLE_SUFFIXES:
+        where = read_stake_points(Path(where), box, crs)
+    elif type(where) is pd.DataFrame:
+        where = read_stake_points(where, box, crs)
+    return read_features(where, "place", ANY_SHAPE, crs)
+
+
+def _as_point(longitude: float, latitude: float, box: Box) -> gpd.GeoDataFrame:
+    name = f"{longitude:.7g}, {latitude:.7g}"
+    if not (abs(longitude) <= 180 and abs(latitude) <= 180):
+        raise ProductError(
+            f"{name} is no longitude and latitude; give degrees, or pass the coordinates of the "
+            "map as shapely.Point(x, y)"
+        )
+    point, swapped = shapely.Point(longitude, latitude), shapely.Point(latitude, longitude)
+    if swapped.within(box_polygon(box)) and not point.within(box_polygon(box)):
+        raise ProductError(f"{name} is on the map only if swapped; give the longitude first")
+    return gpd.GeoDataFrame({"name": [name]}, geometry=[point], crs=4326)

@@ -1,8 +1,4 @@
-"""Tabulate independent velocities of Swiss glaciers from their public originals.
-
-The annual GPS surveys of GLAMOS are from a public map that holds a copy of its table. The velocity
-map of Millan et al. (2022) is from two grids of OGGM.
-"""
+"""Tabulate independent velocities of Swiss glaciers from their public originals."""
 
 import json
 import re
@@ -55,7 +51,7 @@ github.com/jouvetg/igm (GPL-3.0) and github.com/joh-brunner/glacier-projections 
 
 
 def read_surveys(glacier: str, page: Path) -> pd.DataFrame:
-    """Tabulate the surveys of a glacier; ``vx`` and ``vy`` are in m/yr along the axes of `CRS`."""
+    """Read GLAMOS's surveys from a web map's copy; ``vx`` and ``vy`` are in m/yr along `CRS`."""
     (line,) = re.findall(r"const GEOJSON = (.*);", read_text(page))
     features = json.loads(line)["features"]
     rows = pd.DataFrame(each["properties"] for each in features)

@@ -1,8 +1,4 @@
-"""Make folders of Sentinel-2 scenes of Swiss glaciers from their public originals.
-
-The crops of github.com/lgeibel/snowicesen were stretched to another projection by repeating rows
-and columns. Without the repeated lines, they are the satellite's own pixels in UTM zone 32.
-"""
+"""Make folders of Sentinel-2 scenes of Swiss glaciers from their public originals."""
 
 from collections.abc import Sequence
 from datetime import date
@@ -16,7 +12,6 @@ from rasterio.features import shapes
 from rasterio.warp import transform_geom
 
 from gdiv.base.safe_writing import write_json
-from gdiv.scenes.rasters import open_raster
 
 CRS = "EPSG:32632"
 #: Side of a pixel, m.
@@ -65,15 +60,6 @@ CROPS = {
     "ischmeer": Crop(428870, 5159920, 450, 447),
     "silvretta": Crop(580500, 5190170, 287, 182),
 }
-#: Two scenes of Aletsch from different orbits, on which the registration is tested: their band,
-#: their grid, and the date of each original with its part on that grid.
-ALETSCH_BAND = "nir08"
-ALETSCH_GRID = rasterio.Affine(20, 0, 419960, 0, -20, 5154020)
-ALETSCH_WINDOWS = {"2020-07-13": np.s_[:, :], "2020-07-20": np.s_[200:800, 100:600]}
-ALETSCH_CREDIT = """\
-Contains modified Copernicus Sentinel data 2020, from
-github.com/reitualexandra/corbassiere_algae_classifier (MIT).
-"""
 
 
 def write_stack(glacier: str, originals: Sequence[Path], folder: Path) -> None:
@@ -91,27 +77,23 @@ def write_stack(glacier: str, originals: Sequence[Path], folder: Path) -> None:
     (folder / "scenes.csv").write_text("\n".join(rows) + "\n", "utf-8")
     parts = shapes(ice.astype(np.uint8), ice, transform=crop.transform)
     outline = {"type": "MultiPolygon", "coordinates": [part["coordinates"] for part, _ in parts]}
-    _write_outline(folder, glacier, outline)
+    in_degrees = transform_geom(CRS, "EPSG:4326", outline, precision=DECIMALS)
+    feature = {"type": "Feature", "properties": {"name": glacier}, "geometry": in_degrees}
+    collection = {"type": "FeatureCollection", "features": [feature]}
+    write_json(folder / "outline.geojson", collection, indent=None)
     (folder / "NOTE.md").write_text(CREDIT, "utf-8")
 
 
 def _restore_pixels(original: Path, crop: Crop) -> npt.NDArray[np.uint16]:
+    """Recover the satellite's own pixels in UTM zone 32.
+
+    The originals were stretched to another projection by repeating rows and columns.
+    """
     with rasterio.open(original) as file:
         rows = np.arange(crop.height) * file.height // crop.height + 1
         columns = np.arange(crop.width) * file.width // crop.width + 1
         bands = file.read()[:, rows[:, None], columns]
     return np.where(bands == OUTSIDE, 0, bands).astype(np.uint16)
-
-
-def write_aletsch(originals: Sequence[Path], folder: Path) -> None:
-    """Make a folder with one GeoTIFF per date, and the credit."""
-    (folder / ALETSCH_BAND).mkdir(parents=True)
-    for original, (day, window) in zip(originals, ALETSCH_WINDOWS.items(), strict=True):
-        with open_raster(original, any_format=True) as file:
-            image = file.read(1)[window]
-        path = folder / ALETSCH_BAND / f"{day}.tif"
-        write_bands(path, image[None], [ALETSCH_BAND], CRS, ALETSCH_GRID)
-    (folder / "NOTE.md").write_text(ALETSCH_CREDIT, "utf-8")
 
 
 def write_bands(
@@ -123,11 +105,3 @@ def write_bands(
     with rasterio.open(path, "w", "GTiff", width, height, count, crs, transform, **options) as file:
         file.write(bands)
         file.descriptions = tuple(names)
-
-
-def _write_outline(folder: Path, name: str, geometry: dict[str, Any]) -> None:
-    """Write a projected shape as the outline of a folder of scenes."""
-    in_degrees = transform_geom(CRS, "EPSG:4326", geometry, precision=DECIMALS)
-    feature = {"type": "Feature", "properties": {"name": name}, "geometry": in_degrees}
-    collection = {"type": "FeatureCollection", "features": [feature]}
-    write_json(folder / "outline.geojson", collection, indent=None)

@@ -1,11 +1,6 @@
-"""Compare a map of velocity with the truth of the twin.
-
-Errors are correlated over a few hundred metres, so confidence intervals come from resampling blocks
-of one kilometre instead of pixels.
-"""
+"""Compare a map of velocity with the truth of the twin."""
 
 import numpy as np
-import numpy.typing as npt
 import xarray as xr
 
 from gdiv.maps.years import REPEATS_LABEL
@@ -19,27 +14,17 @@ MIN_SPEED = 5.0
 #: Maximum time over which the truth is integrated, years. Fast ice leaves the scene within a year.
 MAX_YEARS = 1.0
 TRUTH_SCORES = ("rmse", "mae", "median", "p95", "along", "valid")
-BLOCK = 1000.0  # m, side of a block
+#: Side of the blocks that are resampled, m. Errors are correlated over a few hundred metres.
+BLOCK = 1000.0
 REPLICATES = 300
 TAIL = 2.5  # percent outside each bound of the interval
 SEED = 20261126
 
 
 def true_mosaic(mosaic: xr.Dataset, truth: xr.Dataset) -> xr.Dataset:
-    """Compute the true velocity for the dates of a map.
+    """Compute the true ``vx`` and ``vy`` over the time for which a map follows the ice.
 
-    Parameters
-    ----------
-    mosaic : xarray.Dataset
-        A stack, a joint map, or a mean of pairs from `gdiv.average_pairs`.
-    truth : xarray.Dataset
-        Truth of the twin, from `gdiv.twin.truth.read_truth`.
-
-    Returns
-    -------
-    xarray.Dataset
-        ``vx``, ``vy`` (m/yr), over the time for which the map follows the ice. For a mean of
-        pairs, that is a year, or its longest pair if that is shorter.
+    For a mean of pairs, that is a year, or its longest pair if that is shorter.
     """
     if "travel_years" in mosaic.attrs:  # a stack
         span = (mosaic.attrs["date_start"], mosaic.attrs["date_end"])
@@ -118,17 +103,12 @@ def score_intervals(velocity: xr.Dataset, truth: xr.Dataset, ice: Mask) -> dict[
     valid = ice & np.isfinite(square)
     if not valid.any():
         return dict.fromkeys(("rmse_low", "rmse_high"), float("nan"))
-    _, block = np.unique(_block_numbers(velocity)[valid], return_inverse=True)
+    y, x = velocity.y.values, velocity.x.values
+    rows, columns = (y.max() - y) // BLOCK, (x - x.min()) // BLOCK
+    _, block = np.unique((rows[:, None] * x.size + columns)[valid], return_inverse=True)
     sums = np.bincount(block, square[valid])
     pixels = np.bincount(block)
     draws = np.random.default_rng(SEED).integers(0, len(sums), (REPLICATES, len(sums)))
     replicates = np.sqrt(sums[draws].sum(1) / pixels[draws].sum(1))
     low, high = np.percentile(replicates, [TAIL, 100 - TAIL])
     return {"rmse_low": float(low), "rmse_high": float(high)}
-
-
-def _block_numbers(velocity: xr.Dataset) -> npt.NDArray[np.intp]:
-    y, x = velocity.y.values, velocity.x.values
-    rows = ((y.max() - y) // BLOCK).astype(int)
-    columns = ((x - x.min()) // BLOCK).astype(int)
-    return rows[:, None] * (columns.max() + 1) + columns

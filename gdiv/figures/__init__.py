@@ -1,7 +1,7 @@
 """Figures with Matplotlib, the report, and a tool to draw an outline.
 
-``style`` and ``panels`` hold what all figures share. The report begins in ``report``; its style
-and scripts are in ``web/``.
+``style`` holds what all figures share. The report begins in ``report``; its style and its script
+are in ``web/``.
 """
 
 import lazy_loader

@@ -1,4 +1,3 @@
-from .comparisons import plot_maps as plot_maps, plot_scenes as plot_scenes
 from .drawing import draw_outline as draw_outline
 from .graphs import (
     plot_profile_in_time as plot_profile_in_time,
@@ -6,15 +5,18 @@ from .graphs import (
     plot_speed_in_time as plot_speed_in_time,
 )
 from .method_names import method_label as method_label
-from .method_plots import (
-    plot_pyramid as plot_pyramid,
-    plot_raft as plot_raft,
-    plot_schedule as plot_schedule,
-)
-from .scene_plots import plot_site as plot_site, plot_timeline as plot_timeline
 from .series_plot import plot_series as plot_series
 from .speed_maps import (
+    plot_maps as plot_maps,
+    plot_scenes as plot_scenes,
     plot_speed_map as plot_speed_map,
     plot_trend as plot_trend,
     plot_velocity as plot_velocity,
+)
+from .study_plots import (
+    plot_pyramid as plot_pyramid,
+    plot_raft as plot_raft,
+    plot_schedule as plot_schedule,
+    plot_site as plot_site,
+    plot_timeline as plot_timeline,
 )

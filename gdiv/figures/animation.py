@@ -135,7 +135,7 @@ def follow_ice(field: Field, summers: xr.DataArray) -> Points:
 
 
 def show_motion(contents: Contents) -> Html:
-    """Make one frame for each summer; ``web/animation.js`` plays them."""
+    """Make one frame for each summer; ``web/report.js`` plays them."""
     summers, field = contents.context.summers, contents.field
     if summers is None or len(summers) < 2:
         return Html()

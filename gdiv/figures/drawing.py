@@ -14,8 +14,7 @@ from gdiv.base.errors import InputError, require_installed
 from gdiv.base.files import hash_parts
 from gdiv.base.home import expanding_home
 from gdiv.base.safe_writing import encode_shapes, write_result
-from gdiv.figures.panels import STRETCH
-from gdiv.figures.style import GREY, ORANGE
+from gdiv.figures.style import GREY, ORANGE, STRETCH
 
 #: Longer side of the image on the screen, and the most pixels that are sent to the browser.
 SIDE, MAX_CELLS = 700, 500_000

@@ -11,7 +11,6 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from gdiv.base.escaping import escape_figure
-from gdiv.figures.panels import draw_colour_bar
 from gdiv.figures.style import (
     BAND_OPACITY,
     BLUE,
@@ -22,6 +21,7 @@ from gdiv.figures.style import (
     SIGNED,
     SPEED,
     VERMILION,
+    draw_colour_bar,
     draw_title,
     largest_value,
     make_figure,

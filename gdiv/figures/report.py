@@ -11,24 +11,29 @@ import geopandas as gpd
 import xarray as xr
 
 from gdiv.base.safe_writing import has_mark, write_result
-from gdiv.figures import report_sections as sections
 from gdiv.figures.animation import show_motion
 from gdiv.figures.markup import Html, join, tag
 from gdiv.figures.report_contents import CENTRELINE, PICTURES, PROFILE, REPORT, Contents, Context
 from gdiv.figures.report_map import collect_map
-from gdiv.figures.report_methods import describe_methods
-from gdiv.maps.along_line import tabulate_profile
+from gdiv.figures.report_sections import (
+    compare_maps,
+    describe_methods,
+    list_scenes,
+    show_change,
+    show_profile,
+    show_stakes,
+    state_verdict,
+)
+from gdiv.maps.centrelines import tabulate_profile
 
-#: Scripts of the page, in the order in which they need each other.
-SCRIPTS = ("cells.js", "point.js", "map.js", "glaciers.js", "controls.js", "animation.js")
 #: Sections below the map; an empty one is left out.
 SECTIONS = {
     "See the ice move": show_motion,
-    "Along the glacier": sections.show_profile,
-    "Beside another map": sections.compare_maps,
-    "Change in time": sections.show_change,
-    "Stakes": sections.show_stakes,
-    "Scenes": sections.list_scenes,
+    "Along the glacier": show_profile,
+    "Beside another map": compare_maps,
+    "Change in time": show_change,
+    "Stakes": show_stakes,
+    "Scenes": list_scenes,
     "Methods": describe_methods,
 }
 #: Text by which the report of any release is recognised.
@@ -64,7 +69,7 @@ def render_report(contents: Contents) -> str:
     texts = {
         "name": context.name or "Glacier velocity",
         "title": contents.velocity.attrs.get("title", ""),
-        "verdict": sections.state_verdict(contents),
+        "verdict": state_verdict(contents),
         "caption": f"The scene is of {context.image_date}." if has_date else "",
         "sections": join_sections({title: write(contents) for title, write in SECTIONS.items()}),
     }
@@ -88,7 +93,7 @@ def render_page(texts: dict[str, Any], data: dict[str, Any]) -> str:
     fields = texts | {
         "caption": f"{cells} {texts['caption']}",
         "style": _read("report.css"),
-        "script": join(*map(_read, SCRIPTS)),
+        "script": _read("report.js"),
         # No text may end the element of the data.
         "data": Html(json.dumps(data, allow_nan=False).replace("<", r"\u003c")),
     }

@@ -10,10 +10,9 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.checks.other_map import OtherMap
-from gdiv.maps.along_line import sample_profile
 from gdiv.maps.areas import average_years
+from gdiv.maps.centrelines import find_centreline, sample_profile
 from gdiv.maps.field import Field, ProductError
-from gdiv.maps.main_branch import find_centreline
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.years import is_stack
 from gdiv.pixels.arrays import Image
@@ -75,23 +74,25 @@ class Contents:
     @cached_property
     def pictures(self) -> dict[str, bytes]:
         """PNG files by name."""
-        from gdiv.figures import graphs, speed_maps, style
+        from gdiv.figures.graphs import plot_profile_in_time, plot_speed_along, plot_year_means
+        from gdiv.figures.speed_maps import draw_course, has_trend, plot_speed_map, plot_trend
+        from gdiv.figures.style import as_png, with_heading
 
         velocity, profile, image = self.velocity, self.profile, self.context.image
-        speed_map = speed_maps.plot_speed_map(velocity, image=image)
-        figures = {MAP: style.with_heading(speed_map, velocity)}
+        speed_map = plot_speed_map(velocity, image=image)
+        figures = {MAP: with_heading(speed_map, velocity)}
         if profile is not None:
-            speed_maps.draw_course(speed_map.axes[0], profile)
+            draw_course(speed_map.axes[0], profile)
             other = self.context.other_map
             beside = {f"{other.label}, {other.period}": other.at(profile)} if other else {}
-            figures["profile.png"] = graphs.plot_speed_along(profile, beside)
+            figures["profile.png"] = plot_speed_along(profile, beside)
         if is_stack(velocity):
-            figures["speed_in_time.png"] = graphs.plot_year_means(velocity, self.years)
+            figures["speed_in_time.png"] = plot_year_means(velocity, self.years)
         if is_stack(velocity) and profile is not None:
-            figures["profile_in_time.png"] = graphs.plot_profile_in_time(profile)
-        if speed_maps.has_trend(velocity):
-            figures["trend.png"] = speed_maps.plot_trend(velocity)
-        return {name: style.as_png(figure, velocity) for name, figure in figures.items()}
+            figures["profile_in_time.png"] = plot_profile_in_time(profile)
+        if has_trend(velocity):
+            figures["trend.png"] = plot_trend(velocity)
+        return {name: as_png(figure, velocity) for name, figure in figures.items()}
 
 
 def _upright_image(image: Image | None, velocity: xr.Dataset) -> Image | None:

@@ -16,8 +16,15 @@ from matplotlib import colormaps
 from matplotlib.colors import Normalize
 
 from gdiv.figures.markup import EMPTY, encode_grey, encode_picture, to_base64
-from gdiv.figures.panels import scene_norm, speed_norm
-from gdiv.figures.style import QUANTITY, SIGNED, SPEED, largest_value, signed_limit
+from gdiv.figures.style import (
+    QUANTITY,
+    SIGNED,
+    SPEED,
+    largest_value,
+    scene_norm,
+    signed_limit,
+    speed_norm,
+)
 from gdiv.maps.field import Field
 from gdiv.maps.flags import DOUBTS, FLAGS, is_doubted
 from gdiv.maps.periods import format_period
@@ -117,7 +124,7 @@ def _choose_step(ice: Mask, readings: int, max_side: int) -> int:
 def _paint_speeds(speeds: list[Reading], of_change: bool) -> list[dict[str, Any]]:
     """Make the views of the speed and of its error; all years share one scale."""
     fastest = max(largest_value(each.values) for each in speeds)
-    of_speed = speed_norm([speeds[0].values], fastest)
+    of_speed = speed_norm(speeds[0].values, fastest)
     of_error = Normalize(0, max(largest_value(each.errors) for each in speeds))
     layers: dict[str, list[dict[str, Any]]] = {"Speed": [], "Error": []}
     for number, each in enumerate(speeds):

@@ -1,8 +1,11 @@
-"""The results in a report: verdict, profile, change, stakes and scenes."""
+"""The texts of a report: verdict, profile, change, stakes, scenes and methods."""
+
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, TypeAlias
 
 import numpy as np
 import pandas as pd
-import xarray as xr
 
 from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
@@ -19,17 +22,16 @@ from gdiv.figures.markup import (
 )
 from gdiv.figures.report_contents import MAP, Contents
 from gdiv.maps.areas import states_change
-from gdiv.maps.flags import HALF, describe_doubts, is_trusted, share_flagged
-from gdiv.maps.headline import MOSTLY_DOUBTED, find_headline
+from gdiv.maps.field import Field
+from gdiv.maps.flags import HALF, describe_doubts, share_flagged
+from gdiv.maps.headline import MOSTLY_DOUBTED, STILL_KEY, find_headline
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period
 from gdiv.maps.rounding import format_value
 from gdiv.maps.standard_errors import median_resolution
-from gdiv.maps.trends import judge_change
-from gdiv.maps.years import each_year, is_stack, list_years
-from gdiv.pixels.arrays import Image
+from gdiv.maps.years import REPEATS_LABEL, is_stack, list_years
+from gdiv.pixels.contrast import read_weights
+from gdiv.scenes.sensors import SENTINEL_2, name_colour
 
-#: Share of steady ice whose change exceeds two errors.
-BY_CHANCE = 0.05
 SYNTHETIC = "The images are synthetic. These numbers describe no real glacier."
 STEADY = (
     "this stack was solved as a steady flow, so its years show only a part of any change; solve it "
@@ -47,22 +49,64 @@ ONE_PAIR = (
     "this map is from one pair of images, which can read too slow where shading or crevasse fields "
     "stay in place; scenes of several summers are more reliable"
 )
+Attributes: TypeAlias = Mapping[Any, Any]
+#: References, by the text that cites them.
+REFERENCES = {
+    "Glen, 1955": "Glen, J. W. (1955). The creep of polycrystalline ice. Proceedings of the Royal "
+    "Society A, 228, 519–538. doi:10.1098/rspa.1955.0066",
+    "Teed and Deng, 2020": "Teed, Z. and Deng, J. (2020). RAFT: Recurrent all-pairs field "
+    "transforms for optical flow. European Conference on Computer Vision. "
+    "doi:10.1007/978-3-030-58536-5_24",
+    "Tlhomole et al.": "Tlhomole, J. B., Piggott, M. D. and Hughes, G. O. (2023). Deep Glacier "
+    "Image Velocimetry: Mapping glacier velocities from Sentinel-2 imagery with deep learning. "
+    "Tackling Climate Change with Machine Learning, workshop at NeurIPS.",
+}
+#: Sentences by the attribute ``registration``.
+REGISTRATIONS = {
+    "stable ground": "The scenes were co-registered on the stable ground around the ice.",
+    "ice": "Too little stable ground was visible, so the scenes were co-registered on the ice and "
+    "by their geolocation, and all vectors may share an error.",
+    "geolocation": "No stable ground was used to co-register the scenes, so all vectors may share "
+    "the error of their geolocation.",
+}
+#: Reason for each flag, after "because".
+REASONS = {
+    "filled": "the scenes did not confirm the motion",
+    "stationary": "the texture stayed in place",
+    "uncertain": "the error was large",
+    "against_slope": "the motion pointed uphill",
+    "unregistered": "the co-registration failed",
+    "other_orbit": "the scenes are from different orbits",
+    "pairs_disagree": "the pairs disagreed",
+}
+BAND_WORDS = {
+    "nir": "near-infrared",
+    "swir1": "first shortwave-infrared",
+    "swir2": "second shortwave-infrared",
+    "pan": "panchromatic",
+}
+#: Names that gdiv gives to bands without a description.
+UNNAMED = re.compile(r"first|(band )?\d+")
+#: Least weight of a band that is named.
+MIN_WEIGHT = 0.02
+NETWORK = (
+    "A recurrent network after RAFT (Teed and Deng, 2020), trained on such a solution, then mapped "
+    "the velocity from the summed correlations of the pairs. Ice beyond its reach keeps the first "
+    "solution, which also gives the flags and the differences between the years. The errors "
+    "include the distance between both maps."
+)
 
 
 def state_verdict(contents: Contents) -> Html:
     """State the result in words, and every warning; a failed stack gets no numbers."""
-    attributes = contents.velocity.attrs
+    velocity, attributes = contents.velocity, contents.velocity.attrs
     verdict = attributes.get("verdict", "")
     notes = [*attributes.get("notes", "").splitlines(), *contents.context.notes]
     if "travel_years" not in attributes:
         notes.append(PAIRS)
     elif attributes.get("pairs") == 1:
         notes.append(ONE_PAIR)
-    elif (
-        is_stack(contents.velocity)
-        and "v_trend" not in contents.velocity
-        and PERIODS not in attributes
-    ):
+    elif is_stack(velocity) and "v_trend" not in velocity and PERIODS not in attributes:
         notes.append(STEADY)
     if not contents.field.measured.any():
         verdict = verdict or "no pixel of the ice has a velocity"
@@ -131,10 +175,10 @@ def show_change(contents: Contents) -> Html:
     velocity, pictures = contents.velocity, contents.pictures
     if len(list_years(velocity)) < 2 or velocity.attrs.get("verdict"):
         return Html()
-    years = contents.years
+    years = contents.years[["year", "start", "end", "v", "error", "doubted"]]
     rows = [
-        (y.year, format_period(y.start, y.end), format_value(y.v, y.error), _percent(y.doubted))
-        for y in years.itertuples()
+        (year, format_period(start, end), format_value(speed, error), f"{100 * doubted:.0f} %")
+        for year, start, end, speed, error, doubted in years.itertuples(index=False)
     ]
     series = (
         "Each row is the mean of the same trusted ice. The last column is the share of that ice "
@@ -143,44 +187,16 @@ def show_change(contents: Contents) -> Html:
     )
     if is_early_stack(velocity.attrs) and states_change(velocity):
         series += " The release that solved this stack included uphill vectors in these means."
-    captions = {}
-    if _shows_change(velocity, years):
-        captions["speed_in_time.png"] = "Mean speed of the trusted ice in each year."
-        captions["profile_in_time.png"] = "The centreline, year by year."
-    if _shows_trend(velocity):
-        captions["trend.png"] = "Trend of the speed. Hatched ice may be steady."
+    captions = {
+        "speed_in_time.png": "Mean speed of the trusted ice in each year.",
+        "profile_in_time.png": "The centreline, year by year.",
+        "trend.png": "Trend of the speed. Hatched ice may be steady.",
+    }
     return join(
         tabulate(["year", "period", "speed, m/yr", "not confirmed"], rows),
         tag("p", series),
-        "" if captions else tag("p", "The years agree within their errors, so no change is drawn."),
         *(show_picture(pictures.get(name), caption) for name, caption in captions.items()),
     )
-
-
-def _percent(share: float) -> str:
-    return f"{100 * share:.0f} %"
-
-
-def _shows_change(velocity: xr.Dataset, years: pd.DataFrame) -> bool:
-    """Check whether the years of a stack differ, as a whole or in some place."""
-    if judge_change(years.assign(value=years.v, change_error=years.error)).significant:
-        return True
-    for own in each_year(velocity):
-        errors = own.get("v_change_error", own.v_error).variable
-        scores = ((own.v.variable - velocity.v.variable) / errors).values
-        if _exceeds_chance(scores[is_trusted(own["flags"])] if "flags" in own else scores):
-            return True
-    return _shows_trend(velocity)
-
-
-def _shows_trend(velocity: xr.Dataset) -> bool:
-    """Check whether more ice has a trend than chance gives."""
-    has_trend = "v_trend" in velocity
-    return has_trend and _exceeds_chance((velocity.v_trend / velocity.v_trend_error).values)
-
-
-def _exceeds_chance(scores: Image) -> bool:
-    return bool((abs(scores) > 2).sum() > BY_CHANCE * np.isfinite(scores).sum())
 
 
 def show_stakes(contents: Contents) -> Html:
@@ -190,40 +206,27 @@ def show_stakes(contents: Contents) -> Html:
         return tag(
             "p", "No stakes or GPS were compared, so no field measurement confirms this map."
         )
-    table = _with_status(table)
-    compared = table[table.status == COMPARED]
-    text = f"{len(compared)} of {counted(len(table), 'survey')} could be compared."
-    scores = score_stakes(compared)
+    compared = (table.status == COMPARED).sum()
+    text = f"{compared} of {counted(len(table), 'survey')} could be compared."
+    scores = score_stakes(table)
     sentences = {
         "misfit": f" The speeds differ by {format_value(scores['misfit'])} m/yr on average.",
         "vector_misfit": f" The vectors differ by {format_value(scores['vector_misfit'])} m/yr.",
         "speed_bias": f" The bias of the map is {100 * scores['speed_bias']:+z.0f} %.",
     }
     text += "".join(each for name, each in sentences.items() if np.isfinite(scores[name]))
-    return join(tag("p", text), list_surveys(contents))
-
-
-def _with_status(table: pd.DataFrame) -> pd.DataFrame:
-    status = table.get("status", np.where(table.difference.notna(), COMPARED, "no vector"))
-    return table.assign(status=status, error=table.get("error", np.nan), year=table.get("year"))
-
-
-def list_surveys(contents: Contents) -> Html:
-    """Tabulate each survey beside the map of its year."""
-    table = contents.context.stakes
-    if table is None or table.empty:
-        return Html()
     rows = [
         (
             row.name,
-            "–" if pd.isna(row.year) else int(row.year),
+            getattr(row, "year", "–"),
             format_value(row.measured),
             format_value(row.estimated, row.error),
             row.status,
         )
-        for row in _with_status(table).itertuples()
+        for row in table.itertuples()
     ]
-    return tabulate(["stake", "year", "measured, m/yr", "map, m/yr", "status"], rows)
+    headings = "stake", "year", "measured, m/yr", "map, m/yr", "status"
+    return join(tag("p", text), tabulate(headings, rows))
 
 
 def list_scenes(contents: Contents) -> Html:
@@ -243,3 +246,185 @@ def list_scenes(contents: Contents) -> Html:
     if left_out:
         parts += [tag("h3", f"Left out: {len(left_out)}"), tabulate(["scene", "reason"], left_out)]
     return join(*parts)
+
+
+def describe_methods(contents: Contents) -> Html:
+    """Describe the method for a paper, name the facts that are unknown, and credit the data."""
+    attributes = contents.velocity.attrs
+    software = str(attributes.get("source", ""))
+    if software.startswith("gdiv") or "scene_dates" in attributes:
+        text = write_paragraph(contents.field)
+        references = [each for cited, each in REFERENCES.items() if cited in text]
+        references.append(f"The gdiv developers. {software or 'gdiv'} (software).")
+        missing = _list_missing(contents.field)
+    else:
+        text, references, missing = "This map does not record how it was made.", [], []
+    advice = f"The result does not record {_join_words(missing, 'or')}; add this yourself."
+    licence = attributes.get("licence")
+    credits = filter(None, [*contents.context.credits, licence and f"Licence: {licence}"])
+    sources = bullets([*references, *dict.fromkeys(credits)], class_="references")
+    return join(
+        tag("p", text, id="methods"),
+        tag("p", advice, class_="muted") if missing else "",
+        join(tag("h3", "References and data"), sources) if sources else "",
+    )
+
+
+def write_paragraph(field: Field) -> str:
+    """State the software, the scenes, the model, the resolution and the use of the flags."""
+    attributes = field.dataset.attrs
+    sentences = [
+        f"We measured the surface velocity with {attributes.get('source', 'gdiv')}, which extends "
+        "the work of Tlhomole et al. (2023).",
+        *_describe_scenes(field),
+        *(_describe_stack(field) if _is_one_fit(attributes) else [_describe_other(attributes)]),
+        _describe_grid(field),
+        *_describe_flags(field),
+    ]
+    if verdict := attributes.get("verdict"):
+        sentences.append(f"The scenes gave no result: {verdict.partition(';')[0]}.")
+    return " ".join(sentences)
+
+
+def _is_one_fit(attributes: Attributes) -> bool:
+    return "scene_dates" in attributes and not {"composites", "reach"} & set(attributes)
+
+
+def _describe_scenes(field: Field) -> list[str]:
+    attributes = field.dataset.attrs
+    if not (dates := attributes.get("scene_dates", "").split()):
+        return []
+    sensor = "synthetic" if attributes.get("synthetic") == "true" else _name_sensor(field)
+    scenes = " ".join(filter(None, [str(len(dates)), sensor, "scenes"]))
+    period = f"from {_in_words(min(dates))} to {_in_words(max(dates))}"
+    if len(dates) == 2:
+        period = f"of {_in_words(min(dates))} and {_in_words(max(dates))}"
+    bands = _name_bands(field)
+    in_bands = f", in the {_join_words(bands)} band{'s' * (len(bands) > 1)}" if bands else ""
+    sentences = [f"We used {scenes} {period}{in_bands}."]
+    if resampled := attributes.get("resampled"):
+        sentences.append(f"We resampled {resampled} to the common grid.")
+    return sentences
+
+
+def _name_sensor(field: Field) -> str:
+    attributes = field.dataset.attrs
+    if "sensor" in attributes:
+        return str(attributes["sensor"])
+    # No other sensor has bands of these names with pixels of 10 m.
+    bands = set(read_weights(attributes.get("bands", "")))
+    is_sentinel = bands and bands <= {"B02", "B03", "B04", "B08"}
+    return SENTINEL_2.name if is_sentinel and attributes.get("solved_pixel") == 10 else ""
+
+
+def _name_bands(field: Field) -> list[str]:
+    sensor, words = _name_sensor(field), []
+    for band, weight in read_weights(field.dataset.attrs.get("bands", "")).items():
+        if weight >= MIN_WEIGHT and not UNNAMED.fullmatch(band):
+            colour = name_colour(band, sensor) or band
+            words.append(BAND_WORDS.get(colour, colour))
+    return words
+
+
+def _describe_stack(field: Field) -> list[str]:
+    velocity = field.dataset
+    attributes = velocity.attrs
+    terms = attributes.get("model", "").split()
+    is_pair = len(attributes["scene_dates"].split()) == 2
+    pairs = f"{attributes['pairs']} pairs of these" if "pairs" in attributes else "all"
+    fitted = "this pair" if is_pair else f"{pairs} scenes at once"
+    sentences = [f"One velocity field was fitted to {fitted} by least squares."]
+    if "stationary" in terms:
+        sentences.append(
+            "The fit separates the texture that moves with the ice from patterns that stay in "
+            "place, such as shading."
+        )
+    if "physics" in terms:
+        sentences.append(
+            "A prior favours smooth flow, little divergence, and margins that are sheared as by "
+            "Glen's flow law (Glen, 1955)."
+        )
+    elif "smooth" in terms:
+        sentences.append("A prior favours smooth flow.")
+    if registration := attributes.get("registration"):
+        sentences.append(REGISTRATIONS[registration])
+    if "unsteady" in terms and attributes.get("periods", len(list_years(velocity))) != 1:
+        sentences.append(
+            "The velocity of each year is the mean field times a factor that varies smoothly over "
+            "the glacier, unless the scenes of that year show other motion, such as a surge."
+        )
+    elif terms and "unsteady" not in terms and not is_pair:
+        sentences.append("The flow was taken to be steady.")
+    if part := attributes.get(PART_OF_YEAR):
+        sentences.append(f"The speeds are those within the {part}, and are no annual means.")
+
+    if is_pair:
+        sentences.append("Two scenes leave none to hold out, so no other scene checked the motion.")
+    elif is_early_stack(attributes):
+        sentences.append("Pairs that were held out of the fit checked the motion.")
+    else:
+        sentences.append("Cross-validation over whole scenes checked the motion.")
+    sentences.append("The errors are one sigma, and were calibrated on simulated glaciers.")
+    is_network = REPEATS_LABEL in velocity or attributes.get("matcher") == "joint-raft"
+    return sentences + [NETWORK] * is_network
+
+
+def _describe_other(attributes: Attributes) -> str:
+    """Describe the mosaic of a region, or a map of a method that only earlier releases had."""
+    if attributes.get("matcher") == "stack":
+        return "The map joins several glaciers, each from one fit to all of its scenes."
+    matcher = attributes.get("matcher", "a method of an earlier release")
+    return f"The images were matched by {matcher}, whose errors can be far larger than it states."
+
+
+def _describe_grid(field: Field) -> str:
+    text = f"The map has pixels of {field.spacing:g} m ({field.crs.name})"
+    solved = field.dataset.attrs.get("solved_pixel", field.spacing)
+    if abs(solved / field.spacing - 1) > 0.01:
+        text += f", and was solved on pixels of up to {solved:g} m"
+    if resolution := median_resolution(field.dataset):
+        text += (
+            f". Its median effective resolution is {float(f'{resolution:.2g}'):g} m, the size of "
+            "a feature of the flow that the smoothing reduces to half"
+        )
+    return text + "."
+
+
+def _describe_flags(field: Field) -> list[str]:
+    if "flags" not in field.dataset or not field.measured.any():
+        return []
+    reasons = [REASONS[name] for name, share in share_flagged(field.dataset).items() if share]
+    trusted = 100 * field.trusted.sum() / field.ice.sum()
+    sentences = []
+    if reasons:
+        sentences.append(f"We flagged vectors where {_join_words(reasons, 'or')}.")
+    if STILL_KEY in field.dataset.attrs:
+        sentences.append("The limit of the speed is that of the ice whose texture stayed in place.")
+    elif field.trusted.any():
+        ice = "has no such flag" if reasons else "has a vector; none was flagged"
+        sentences.append(f"Mean speeds are of the {trusted:.0f} % of the ice that {ice}.")
+    else:
+        sentences.append("No vector is without a flag.")
+    return sentences
+
+
+def _list_missing(field: Field) -> list[str]:
+    attributes = field.dataset.attrs
+    is_synthetic = attributes.get("synthetic") == "true"
+    facts = {
+        "the dates of its scenes": "scene_dates" in attributes,
+        "its sensor": is_synthetic or _name_sensor(field),
+        "its bands": _name_bands(field),
+        "the use of stable ground": attributes.get("registration"),
+        "the options of its fit": "model" in attributes or not _is_one_fit(attributes),
+    }
+    return [fact for fact, is_known in facts.items() if not is_known]
+
+
+def _in_words(date: str) -> str:
+    day = pd.Timestamp(date)
+    return f"{day.day} {day.month_name()} {day.year}"
+
+
+def _join_words(words: Sequence[str], conjunction: str = "and") -> str:
+    return f" {conjunction} ".join(filter(None, [", ".join(words[:-1]), *words[-1:]]))

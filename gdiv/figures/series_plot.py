@@ -68,9 +68,8 @@ def plot_series(series: pd.DataFrame) -> Figure:
 
     entries: dict[str, Any] = {}
     for axis in figure.axes:
-        entries |= {
-            label: each for each, label in zip(*axis.get_legend_handles_labels(), strict=True)
-        }
+        handles, labels = axis.get_legend_handles_labels()
+        entries |= dict(zip(labels, handles, strict=True))
     figure.legend(
         entries.values(), entries.keys(), loc="outside lower center", ncols=min(2 * columns, 4)
     )
@@ -102,15 +101,8 @@ def _draw_place(axis: Axes, rows: pd.DataFrame) -> str:
         middle, value, change_error, fmt="o", color=BLUE, lw=1.2, label="error of change (1σ)"
     )
     if (unsure := (rows.doubted.to_numpy() > HALF) & np.isfinite(value)).any():
-        axis.plot(
-            middle[unsure],
-            value[unsure],
-            "o",
-            color=BLUE,
-            mfc="white",
-            label="mostly in doubt",
-            zorder=3,
-        )
+        hollow: dict[str, Any] = {"color": BLUE, "mfc": "white", "zorder": 3}
+        axis.plot(middle[unsure], value[unsure], "o", label="mostly in doubt", **hollow)
 
     # 2. Draw the trend through the weighted mean.
     known = np.isfinite(value) & (change_error > 0)

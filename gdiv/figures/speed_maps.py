@@ -1,10 +1,15 @@
-"""Maps of one velocity: its speed and direction, its errors, and its trend."""
+"""Maps of the speed, its errors and its trend, and rows of small maps on one scale."""
 
+import textwrap
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 import cv2
 import geopandas as gpd
+import matplotlib.pyplot as plt
 import numpy as np
+import numpy.typing as npt
+import pandas as pd
 import shapely
 import xarray as xr
 from matplotlib.axes import Axes
@@ -13,13 +18,16 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
-from gdiv.checks.places import Where, read_where
-from gdiv.figures import panels
+from gdiv.base.escaping import escape_figure
+from gdiv.checks.stake_files import Where, read_where
 from gdiv.figures.graphs import state_change
-from gdiv.figures.panels import compute_extent, draw_colour_bar, draw_image, thin_image
+from gdiv.figures.method_names import method_label
 from gdiv.figures.style import (
+    BAR_WIDTH,
     FIGURE_WIDTH,
     GRAPH_SIZE,
+    GREY,
+    HEADING,
     INK,
     METRES_PER_KM,
     NO_VALUE,
@@ -27,24 +35,37 @@ from gdiv.figures.style import (
     QUANTITY,
     SIGNED,
     SPEED,
+    TITLE,
+    TITLE_HEIGHT,
     VERMILION,
+    WIDE,
+    compute_extent,
+    draw_colour_bar,
+    draw_image,
+    draw_name,
+    draw_scale_bar,
+    draw_stakes,
     draw_title,
+    label_coordinates,
     largest_value,
     make_figure,
+    rank_corners,
+    scene_norm,
     signed_limit,
+    speed_norm,
     styled,
+    thin_image,
 )
 from gdiv.maps.export import north_up
 from gdiv.maps.field import ProductError, find_ice
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, share_flagged
-from gdiv.maps.shapes import CHECK_PLACE, Places, read_places
+from gdiv.maps.overlays import CHECK_PLACE, Places
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.scenes.grid import require_crs
 
 #: Longer side of the large map, inches.
 MAP_SIDE = 6.5
-#: Room for the title of a figure, and for a row of its legend; inches.
-HEADING, LEGEND_ROW = 0.45, 0.2
+#: Height of a row of a legend, inches.
+LEGEND_ROW = 0.2
 #: Hatching of each doubt. That of a whole pair is sparse, because it covers the map.
 HATCHES = {
     "unregistered": "/",
@@ -55,6 +76,16 @@ HATCHES = {
     "against_slope": "++",
     "pairs_disagree": "--",
 }
+#: Height of a map below which a row is wrapped, and above which it is not enlarged; inches.
+LOWEST, HIGHEST = 1.5, 4.8
+#: Most maps in a row.
+LONGEST = 6
+#: Size of the titles in points, their letters per inch, and the height of a line in inches.
+FONT, LETTERS, LINE = 8, 13, 0.14
+#: Pixels along the longer side of a panel.
+SHOWN_SIDE = 800
+#: Fraction of the ice that the colour scale covers at least.
+FAST_QUANTILE = 0.99
 
 
 class Doubt(NamedTuple):
@@ -82,16 +113,8 @@ def plot_speed_map(
     velocity : xarray.Dataset
         ``v``, ``vx``, ``vy`` and perhaps ``v_error`` (m/yr), each ``(y, x)``. If it has ``flags``,
         only the speed inside the outline is shown, and vectors in doubt are hatched.
-    max_speed : float, optional
-        Upper colour limit in m/yr; by default it includes all but outliers.
-    image : ndarray, shape (H, W), optional
-        Image below the map, north up.
-    ax : matplotlib.axes.Axes, optional
-        Axes to draw into; by default those of a new figure. They get the coordinates of the map in
-        metres, and are labelled in kilometres.
-    stakes, gates : path or geopandas.GeoDataFrame, optional
-        Points and lines in any CRS, which are drawn with their names. Stakes may also be a table,
-        as for `gdiv.compare_with_stakes`.
+    max_speed, image, ax, stakes, gates : optional
+        As for ``velocity.gdiv.plot_map``, which also writes the title. The image is north up.
 
     Returns
     -------
@@ -99,8 +122,8 @@ def plot_speed_map(
         The figure of the map.
     """
     velocity = north_up(velocity)
-    points = None if stakes is None else _read_stakes(stakes, velocity)
-    lines = None if gates is None else _read_gates(gates, velocity)
+    points = None if stakes is None else _read_shown(stakes, "stake", "Point", velocity)
+    lines = None if gates is None else _read_shown(gates, "gate", "LineString", velocity)
     ice = find_ice(velocity)
     speed = thin_image(np.where(ice, velocity.v.values, np.nan))
     if max_speed is None:  # a lower percentile than this would saturate a fast branch
@@ -110,17 +133,17 @@ def plot_speed_map(
     doubts = [Doubt(DOUBT_BITS, "xx", "in doubt")] if ax else _list_doubts(velocity)
     axis = ax or _make_map(speed.shape, _legend_height(doubts))
 
-    norm = panels.speed_norm([speed], max_speed)
+    norm = speed_norm(speed, max_speed)
     picture = draw_image(axis, speed, velocity, axis.get_title("left"), SPEED, norm, image)
     draw_colour_bar(picture, axis, "speed (m/yr)", "max", shrink=0.6)
     _draw_arrows(axis, velocity, ice, min_speed=0)
     handles = _draw_flags(axis, velocity, doubts)
-    panels.label_coordinates(axis, velocity)
+    label_coordinates(axis, velocity)
     if points is not None:
-        panels.draw_stakes(axis, points)
+        draw_stakes(axis, points)
     for name, line in () if lines is None else lines.items():
         axis.plot(*line.xy, lw=1.5, **OUTLINED)
-        panels.draw_name(axis, name, max(line.coords[0], line.coords[-1]))
+        draw_name(axis, name, max(line.coords[0], line.coords[-1]))
 
     figure = axis.get_figure(root=True)
     assert figure is not None
@@ -128,7 +151,7 @@ def plot_speed_map(
         axis.set_anchor("C")
         _add_legend(figure, handles)
     elif handles:
-        corner: Any = panels.rank_corners(np.isfinite(speed))[0]
+        corner: Any = rank_corners(np.isfinite(speed))[0]
         axis.legend(handles=handles, loc=corner, frameon=True)
     if ax and velocity.attrs.get("synthetic") == "true":
         draw_title(axis, axis.get_title("left") or "Speed", velocity)
@@ -144,9 +167,8 @@ def plot_velocity(
     Parameters
     ----------
     velocity : xarray.Dataset
-        ``v``, ``vx``, ``vy``, ``v_error`` (m/yr) and, if known, ``count``, each ``(y, x)``. Pairs
-        that earlier releases stored have ``quality`` instead. If it has ``flags``, the outline and
-        vectors in doubt are drawn on the speed.
+        ``v``, ``vx``, ``vy``, ``v_error`` (m/yr) and, if known, ``count``, each ``(y, x)``. If it
+        has ``flags``, the outline and vectors in doubt are drawn on the speed.
     max_speed : float, optional
         Upper colour limit in m/yr; by default the 98th percentile of the speed. Pixels slower than
         10 % of it, or than twice their error, have no arrow.
@@ -156,19 +178,17 @@ def plot_velocity(
     Returns
     -------
     matplotlib.figure.Figure
-        Three panels, or two without ``count`` and ``quality``.
+        Three panels, or two without ``count``.
     """
     speed, error = velocity.v.values, velocity.v_error.values
     limit = largest_value(speed, 98) if max_speed is None else max_speed
     layers = {
-        "speed (m/yr)": (speed, SPEED, panels.speed_norm([speed], limit)),
+        "speed (m/yr)": (speed, SPEED, speed_norm(speed, limit)),
         "1-sigma error (m/yr)": (error, QUANTITY, Normalize(0, 1.1 * largest_value(error, 99))),
     }
     if "count" in velocity:
         count = np.where(np.isfinite(speed), velocity["count"].values, np.nan)
         layers["number of pairs"] = count, QUANTITY, Normalize(0, largest_value(count, 100))
-    elif "quality" in velocity:
-        layers["quality (0 to 1)"] = velocity.quality.values, QUANTITY, Normalize(0, 1)
 
     doubts = _list_doubts(velocity)
     figure, axes = _make_row(len(layers), speed.shape, _legend_height(doubts))
@@ -179,7 +199,7 @@ def plot_velocity(
             bar.locator = MaxNLocator(6, integer=True)
     _draw_arrows(axes[0], velocity, np.isfinite(speed), min_speed=limit / 10)
     _add_legend(figure, _draw_flags(axes[0], velocity, doubts))
-    panels.draw_scale_bar(axes[0], np.isfinite(speed))
+    draw_scale_bar(axes[0], np.isfinite(speed))
     return figure
 
 
@@ -223,7 +243,7 @@ def plot_trend(velocity: xr.Dataset, image: Image | None = None) -> Figure:
     _draw_margin(axis, ice, velocity, INK)
     axis.set(anchor="C", frame_on=False)  # without a scene, the ground is then white
     figure.legend(handles=handles, loc="lower center", ncols=2)
-    panels.draw_scale_bar(axis, ice)
+    draw_scale_bar(axis, ice)
     draw_title(axis, "Trend of the speed", velocity)
     state_change(figure, velocity)  # such as that of a surge, which no trend describes
     return figure
@@ -243,24 +263,15 @@ def draw_course(axis: Axes, profile: xr.Dataset) -> None:
     for mark in marks[marks <= distance[-1]]:
         place = np.interp(mark, distance, x), np.interp(mark, distance, y)
         axis.plot(*place, "o", color="white", markeredgecolor=INK)
-        panels.draw_name(axis, f"{mark:g} km", place)
+        draw_name(axis, f"{mark:g} km", place)
 
 
-def _read_stakes(source: Where, velocity: xr.Dataset) -> gpd.GeoSeries:
-    features = read_where(source, velocity)
-    assert features is not None
-    shapes = features.set_index("name").geometry.explode()
-    return _on_map(shapes[shapes.geom_type == "Point"], "stake", velocity)
-
-
-def _read_gates(source: Places, velocity: xr.Dataset) -> gpd.GeoSeries:
-    lines = read_places(source, "gate", "LineString", require_crs(velocity).rio.crs)
-    return _on_map(lines, "gate", velocity)
-
-
-def _on_map(shapes: gpd.GeoSeries, kind: str, velocity: xr.Dataset) -> gpd.GeoSeries:
+def _read_shown(source: Where, kind: str, shape: str, velocity: xr.Dataset) -> gpd.GeoSeries:
+    """Read the shapes of one type that lie on a map, indexed by their names."""
+    shapes = read_where(source, velocity).set_index("name").geometry.explode()
     left, right, bottom, top = compute_extent(velocity)
-    shown = shapes[shapes.intersects(shapely.box(left, bottom, right, top))]
+    is_on_map = shapes.intersects(shapely.box(left, bottom, right, top))
+    shown = shapes[is_on_map & (shapes.geom_type == shape)]
     if shown.empty:
         raise ProductError(f"no {kind} lies on the map; {CHECK_PLACE}")
     return shown
@@ -279,10 +290,10 @@ def _make_map(shape: tuple[int, ...], legend_height: float) -> Axes:
 def _make_row(count: int, shape: tuple[int, ...], legend_height: float) -> tuple[Figure, Any]:
     """Make panels that each get a colour bar; those of a wide glacier lie below each other."""
     aspect = shape[0] / shape[1]
-    rows, columns = (count, 1) if aspect < panels.WIDE else (1, count)
-    height = rows * (min(0.7 * aspect * FIGURE_WIDTH / columns, MAP_SIDE) + panels.TITLE_HEIGHT)
+    rows, columns = (count, 1) if aspect < WIDE else (1, count)
+    height = rows * (min(0.7 * aspect * FIGURE_WIDTH / columns, MAP_SIDE) + TITLE_HEIGHT)
     bottom = 0.1 + legend_height
-    margins = (0.1, bottom, 0.25, HEADING + panels.TITLE_HEIGHT / 2)
+    margins = (0.1, bottom, 0.25, HEADING + TITLE_HEIGHT / 2)
     gaps = {"wspace": 0.12, "hspace": 0.3}
     size = FIGURE_WIDTH, bottom + height + HEADING
     return make_figure(size, margins, rows, columns, gridspec_kw=gaps)
@@ -350,3 +361,87 @@ def _draw_arrows(axis: Axes, velocity: xr.Dataset, shown: Mask, min_speed: float
     east, north = vx[moves] / speed[moves], vy[moves] / speed[moves]
     lengths: dict[str, Any] = {"units": "inches", "width": 0.009, "scale": 11}
     axis.quiver(x[moves], y[moves], east, north, color="white", **lengths)
+
+
+@styled()
+def plot_maps(
+    maps: Mapping[str, xr.Dataset],
+    ice: xr.DataArray,
+    max_speed: float = 0,
+    sites: pd.DataFrame | None = None,
+) -> Figure:
+    """Plot the speed of some maps in a row, with every vector and on one linear scale.
+
+    Parameters
+    ----------
+    maps : mapping of str to xarray.Dataset
+        ``vx`` and ``vy`` by title, or by the name of their method. Large ones are thinned.
+    ice : xarray.DataArray of bool
+        Pixels to show.
+    max_speed : float, optional
+        Upper colour limit in m/yr; it is raised if much ice of the last map is faster.
+    sites : pandas.DataFrame, optional
+        ``x``, ``y`` and ``speed`` of stakes. Their circles vanish where a map is right.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        One panel per map.
+    """
+    speeds = {}
+    for name, velocity in maps.items():
+        step = max(velocity.vx.shape) // SHOWN_SIDE + 1
+        shown = velocity[["vx", "vy"]].thin(step).compute()
+        own = ice.sel(y=shown.y.values, x=shown.x.values).compute()
+        speed = own.copy(data=np.hypot(shown.vx.values, shown.vy.values)).where(own)
+        speeds[method_label(name)] = speed
+    limit = np.fmax(max_speed, speed.to_series().quantile(FAST_QUANTILE)) or 1
+    scale, label = Normalize(0, limit), "speed (m/yr)"
+    figure, axes = _draw_row(speeds, SPEED, scale)
+    if sites is not None and len(sites):
+        for axis in axes:
+            axis.scatter(sites.x, sites.y, 22, sites.speed, cmap=SPEED, norm=scale, edgecolor="w")
+        label += "\ncircles: stakes"
+    draw_colour_bar(axes[0].images[0], axes, label, "max")
+    draw_scale_bar(axes[0], np.isfinite(speed.values))
+    return figure
+
+
+@styled()
+def plot_scenes(scenes: Mapping[str, xr.DataArray]) -> Figure:
+    """Plot scenes side by side, on one grey scale.
+
+    Parameters
+    ----------
+    scenes : mapping of str to xarray.DataArray
+        Images ``(y, x)`` by title. Large ones are thinned.
+
+    Returns
+    -------
+    matplotlib.figure.Figure
+        One panel per scene; orange has no data.
+    """
+    step = max(next(iter(scenes.values())).shape) // SHOWN_SIDE + 1
+    scenes = {escape_figure(title): each.thin(step).compute() for title, each in scenes.items()}
+    return _draw_row(scenes, GREY, scene_norm(np.vstack(list(scenes.values()))))[0]
+
+
+def _draw_row(
+    maps: Mapping[str, xr.DataArray], colours: str, scale: Normalize
+) -> tuple[Figure, npt.NDArray[Any]]:
+    grid, room = next(iter(maps.values())), FIGURE_WIDTH - BAR_WIDTH
+    aspect = grid.sizes["y"] / grid.sizes["x"]
+    columns = int(np.clip(room * aspect / LOWEST, 1, min(len(maps), LONGEST)))
+    width, rows = min(room / columns, HIGHEST / aspect), -(-len(maps) // columns)
+    wrap = textwrap.TextWrapper(int(LETTERS * max(width, 1))).wrap
+    titles = [[part for line in title.splitlines() for part in wrap(line)] for title in maps]
+    height = width * aspect + LINE * max(map(len, titles))
+    size = columns * max(width, 1) + BAR_WIDTH, rows * height + HEADING
+    figure, cells = plt.subplots(rows, columns, figsize=size, squeeze=False, layout="compressed")
+    axes, unused = np.split(cells.ravel(), [len(maps)])
+    for axis in unused:
+        axis.set_axis_off()
+    for axis, lines, values in zip(axes, titles, maps.values(), strict=True):
+        draw_image(axis, values.values, grid, "", colours, scale)
+        axis.set_title("\n".join(lines), fontsize=FONT, **TITLE)
+    return figure, axes

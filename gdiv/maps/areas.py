@@ -1,8 +1,8 @@
 """Means of a velocity over the trusted ice of polygons, and its values at points, with errors."""
 
 import warnings
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 
 import numpy as np
 import pandas as pd
@@ -13,14 +13,15 @@ from gdiv.base.errors import listed
 from gdiv.base.parallel import return_freed_memory
 from gdiv.maps.field import Field, ProductError, Samples, each_period
 from gdiv.maps.flags import is_trusted
-from gdiv.maps.same_ice import LARGE_GAP, average_same_ice
-from gdiv.maps.shapes import (
+from gdiv.maps.overlays import (
     CHECK_PLACE,
     NO_GEOMETRY,
     Places,
+    Row,
     read_features,
     tabulate_features,
 )
+from gdiv.maps.same_ice import LARGE_GAP, average_same_ice
 from gdiv.maps.standard_errors import error_of_mean, stated_length
 from gdiv.maps.years import annual_velocity, each_year, join_years
 from gdiv.pixels.arrays import Image, Mask
@@ -31,8 +32,6 @@ AVERAGED_AREA = "glacier_speed_area"
 ALL_ICE = "all ice"
 NO_ICE = "it contains no ice"
 IN_DOUBT = "its ice is in doubt; see the flags"
-
-Row = dict[str, Any]
 
 
 def average_areas(
@@ -47,10 +46,10 @@ def average_areas(
         _, first = next(each_period(velocity))
         features = read_features(areas, "area", "Polygon", first.crs)
         shapes = list(features.geometry)
-    rows = [row for period in average_shapes(velocity, shapes, length) for row in period]
-    if not any("v" in row for row in rows):
+    means = list(average_shapes(velocity, shapes, length))
+    if not any("v" in rows[0] for rows in means):
         raise ProductError(f"area {listed(features.name)} contains no pixel of ice; {CHECK_PLACE}")
-    table = tabulate_features(rows, features, "no mean for area")
+    table = tabulate_features(means, features, "no mean for area")
     if not set(velocity.vx.dims) - {"y", "x"}:
         return table.drop(columns="v_change_error")
     warn_of_hidden_ice(table[table.v.notna()])
@@ -72,61 +71,46 @@ def average_shapes(
     velocity: xr.Dataset,
     shapes: Sequence[shapely.Geometry | None] | None,
     length: float | None = None,
-) -> list[list[Row]]:
-    """Average polygons or points, or all ice without `shapes`; each period has a row for each."""
+) -> Iterator[list[Row]]:
+    """Average polygons or points, or all ice without `shapes`; each has a row for each period."""
     # 1. Sample one period after the other, so that only one of them is in memory.
     labels: list[Row] = []
     samples = []
-    places: list[Any] = []
     for label, field in each_period(velocity):
-        if not labels:
-            places = [np.nonzero(field.ice)] if shapes is None else _locate_all(field, shapes)
+        if not labels and shapes:
+            readers = [_locate(field, shape) for shape in shapes]
+        elif not labels:
+            readers = [partial(Field.within, pixels=np.nonzero(field.ice))]
         labels.append(label)
-        samples.append([_sample(field, place) for place in places])
+        samples.append([read(field) for read in readers])
         pixel = field.pixel
         del field
         return_freed_memory()
 
     # 2. Average each shape over the same ice in all periods.
     length = length or stated_length(velocity)
-    by_shape = []
-    for periods in zip(*samples, strict=True):
-        if periods[0] is None or not periods[0].doubted.size:
-            by_shape.append([{"reason": NO_ICE if periods[0] else NO_GEOMETRY}] * len(labels))
+    for number, periods in enumerate(zip(*samples, strict=True)):
+        if periods[0].doubted.size:
+            rows = average_periods(periods, pixel, length)
+            _cancel_change_errors(rows, velocity, is_all_ice=shapes is None)
         else:
-            by_shape.append(average_periods(periods, pixel, length))
-            _cancel_change_errors(by_shape[-1], velocity, is_all_ice=shapes is None)
-    return [[label | rows[n] for rows in by_shape] for n, label in enumerate(labels)]
+            reason = NO_GEOMETRY if shapes and not shapes[number] else NO_ICE
+            rows = [{"reason": reason}] * len(labels)
+        yield [label | row for label, row in zip(labels, rows, strict=True)]
 
 
-def _locate_all(field: Field, shapes: Sequence[shapely.Geometry | None]) -> list[Any]:
-    """Find the rows and columns of the ice in each polygon, and the points that lie on ice."""
-    places: list[Any] = []
-    for shape in shapes:
-        if shape is None:
-            places.append(None)
-        elif shapely.get_dimensions(shape) == 0:
-            points = shapely.get_coordinates(shape)
-            places.append(points[field.nearest(field.ice, points)])
-        else:
-            places.append(_ice_within(field, shape))
-    return places
-
-
-def _ice_within(field: Field, polygon: shapely.Geometry) -> tuple[Any, Any]:
-    """Find rows and columns; only the box of the polygon is tested, as there may be thousands."""
-    corners = np.reshape(polygon.bounds, (2, 2))
+def _locate(field: Field, shape: shapely.Geometry | None) -> Callable[[Field], Samples]:
+    """Find the ice of a polygon or of points, and return the function that reads it from a map."""
+    if shape is None or shapely.get_dimensions(shape) == 0:
+        points = shapely.get_coordinates(shape)
+        return partial(Field.at, points=points[field.nearest(field.ice, points)])
+    # Only the box of a polygon is tested, as there may be thousands.
+    corners = np.reshape(shape.bounds, (2, 2))
     (bottom, top), (left, right) = np.ceil(field.to_pixels(corners)).clip(0, 2**31).astype(int)
     rows, columns = np.nonzero(field.ice[top : bottom + 1, left : right + 1])
     rows, columns = rows + top, columns + left
-    inside = shapely.contains_xy(polygon, field.to_map(rows, columns))
-    return rows[inside], columns[inside]
-
-
-def _sample(field: Field, place: Any) -> Samples | None:
-    if place is None:
-        return None
-    return field.within(place) if isinstance(place, tuple) else field.at(place)
+    inside = shapely.contains_xy(shape, field.to_map(rows, columns))
+    return partial(Field.within, pixels=(rows[inside], columns[inside]))
 
 
 def average_periods(periods: Sequence[Samples], pixel: float, length: float | None) -> list[Row]:
@@ -143,7 +127,7 @@ def average_periods(periods: Sequence[Samples], pixel: float, length: float | No
         values = {"v": means.speed[n], "vx": means.components[n, 0], "vy": means.components[n, 1]}
         row: Row = {}
         for (name, value), errors in zip(values.items(), each.errors, strict=True):
-            error = _error(errors[trusted], pixel, length)
+            error = error_of_mean(errors[trusted], pixel, length)
             row |= {name: value, f"{name}_error": np.hypot(error, means.hidden_error[n])}
         lack = IN_DOUBT if measured.any() else "it has no vector"
         row |= {
@@ -185,12 +169,6 @@ def _mean(values: Image | Mask) -> float:
     return float(finite.mean(dtype=float)) if finite.size else np.nan
 
 
-def _error(errors: Image, pixel: float, length: float | None) -> float:
-    """Error of a mean, which is largest if all pixels share their error."""
-    shared = _mean(errors)
-    return min(error_of_mean(errors, pixel, length).total, shared) if length else shared
-
-
 def average_years(stack: xr.Dataset) -> pd.DataFrame:
     """Tabulate ``year``, ``start``, ``end``, the mean speed ``v``, ``error`` and ``doubted``.
 
@@ -203,7 +181,7 @@ def average_years(stack: xr.Dataset) -> pd.DataFrame:
         table = pd.DataFrame({name: years[name].values for name in ("year", "start", "end")})
         table["doubted"] = 1 - trusted.sum(1) / max(trusted.any(0).sum(), 1)
         return table.assign(v=years.glacier_speed.values, error=years.glacier_speed_error.values)
-    table = pd.DataFrame([row for (row,) in average_shapes(annual_velocity(stack), None)])
+    table = pd.DataFrame(next(average_shapes(annual_velocity(stack), None)))
     table = table.reindex(columns=["year", "start", "end", "v", "v_change_error", "hidden"])
     table = table.rename(columns={"v_change_error": "error", "hidden": "doubted"})
     return table.fillna({"doubted": 1})

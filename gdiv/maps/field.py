@@ -70,6 +70,16 @@ def each_period(velocity: xr.Dataset) -> Iterator[tuple[dict[str, Any], "Field"]
         yield labels, Field(velocity.isel({axis: index}))
 
 
+def select_around(velocity: xr.Dataset, points: Points, margin: int) -> xr.Dataset:
+    """Select the box of some points with a `margin` of pixels, to read little of a large store."""
+    window = {}
+    for axis, positions in zip("xy", points.T, strict=True):
+        ends = (positions.min(), positions.max()) if positions.size else (0, 0)
+        low, high = sorted(int(abs(velocity[axis].values - end).argmin()) for end in ends)
+        window[axis] = slice(max(low - margin, 0), high + margin + 1)
+    return velocity.isel(window)
+
+
 class Field:
     """Vectors and errors of one map, north up and NaN outside the outline."""
 
@@ -137,6 +147,10 @@ class Field:
         rows, columns = self.to_pixels(points)
         return _read_pixels(values, np.round(rows), np.round(columns), outside)
 
+    def contains(self, points: Points) -> Any:
+        """Check which points lie on the map."""
+        return self.nearest(np.broadcast_to(True, self.ice.shape), points)
+
     def sample(self, values: Image, points: Points) -> Image:
         """Interpolate (..., H, W) between the pixels of ice with a value; NaN on other pixels."""
         rows, columns = self.to_pixels(points)
@@ -146,9 +160,8 @@ class Field:
         weights = (1 - abs(rows - corner_rows)) * (1 - abs(columns - corner_columns))
         weights *= _read_pixels(self.ice, corner_rows, corner_columns, False)
         total = (weights * np.isfinite(corners)).sum(-2)
-        has_value = np.isfinite(self.nearest(values, points, np.nan)) & self.nearest(
-            self.ice, points
-        )
+        has_value = np.isfinite(self.nearest(values, points, np.nan))
+        has_value &= self.nearest(self.ice, points)
         return np.nansum(weights * corners, -2) / np.where(has_value, total, np.nan)
 
     def velocity_at(self, points: Points) -> Points:

@@ -110,18 +110,7 @@ def is_trusted(flags: xr.DataArray) -> Mask:
 
 
 def share_flagged(velocity: xr.Dataset) -> dict[str, float]:
-    """Compute the fraction of the vectors inside the outline that have each flag of a doubt.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx`` and ``flags``.
-
-    Returns
-    -------
-    dict
-        Fractions by name, 0 to 1; empty without flags.
-    """
+    """Compute the fraction of the vectors inside the outline that have each flag of a doubt."""
     if "flags" not in velocity:
         return {}
     flags = velocity["flags"]
@@ -138,19 +127,6 @@ def describe_doubts(shares: Mapping[str, float]) -> dict[str, str]:
 
 
 def share_within(errors: xr.DataArray, limit: float) -> float:
-    """Compute the fraction of errors whose two-sigma value is at most a limit.
-
-    Parameters
-    ----------
-    errors : xarray.DataArray
-        One standard error of each pixel, m/yr. NaN is ignored.
-    limit : float
-        Limit of two standard errors, m/yr.
-
-    Returns
-    -------
-    float
-        Fraction, 0 to 1; NaN if there are no errors.
-    """
+    """Compute the fraction of the known errors whose two-sigma value is at most a limit."""
     valid_errors = errors.values[np.isfinite(errors.values)]
     return float((2 * valid_errors <= limit).mean()) if valid_errors.size else float("nan")

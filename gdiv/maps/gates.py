@@ -1,8 +1,8 @@
 """Flux of ice through lines across a glacier."""
 
 import warnings
-from collections.abc import Sequence
-from typing import Any, NamedTuple
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -11,15 +11,17 @@ import xarray as xr
 
 from gdiv.base.errors import listed
 from gdiv.maps.field import Field, ProductError, each_period
-from gdiv.maps.shapes import (
+from gdiv.maps.overlays import (
     CHECK_PLACE,
     NO_GEOMETRY,
     Places,
+    Row,
+    Thickness,
     divide_line,
     read_features,
+    read_thickness,
     tabulate_features,
 )
-from gdiv.maps.thickness import Thickness, read_thickness
 from gdiv.pixels.arrays import Image, Mask
 
 #: Samples per pixel, so that the margin is placed to a quarter of a pixel.
@@ -62,10 +64,10 @@ def compute_flux(velocity: xr.Dataset, gates: Places, column: Column) -> pd.Data
     """Compute the flux (m³/yr) from left to right, with one row per gate and period."""
     _, first = next(each_period(velocity))
     lines = read_features(gates, "gate", "LineString", first.crs)
-    rows = [row for period in cross_gates(velocity, list(lines.geometry), column) for row in period]
-    if not any("flux" in row for row in rows):
+    fluxes = list(cross_gates(velocity, list(lines.geometry), column))
+    if not any("flux" in rows[0] for rows in fluxes):
         raise ProductError(f"gate {listed(lines.name)} does not cross the ice; {CHECK_PLACE}")
-    table = tabulate_features(rows, lines, "no flux for gate")
+    table = tabulate_features(fluxes, lines, "no flux for gate")
     if len(table) == len(lines):  # one period
         table = table.drop(columns="flux_change_error")
     return table.assign(spans_ice=table.spans_ice.eq(True))
@@ -73,12 +75,12 @@ def compute_flux(velocity: xr.Dataset, gates: Places, column: Column) -> pd.Data
 
 def cross_gates(
     velocity: xr.Dataset, gates: Sequence[shapely.Geometry | None], column: Column
-) -> list[list[dict[str, Any]]]:
-    """Make the rows of `compute_flux`; each period has one for each gate."""
+) -> Iterator[list[Row]]:
+    """Make the rows of `compute_flux`; each gate has one for each period."""
     factor, factor_error = SLIDING if column.depth_factor is None else (column.depth_factor, 0)
     if not 0 < factor <= 1:
         raise ProductError(f"depth_factor must be above 0 and at most 1, such as 0.9; got {factor}")
-    labels: list[dict[str, Any]] = []
+    labels: list[Row] = []
     crossings = []
     for label, field in each_period(velocity):
         if not labels:
@@ -86,17 +88,16 @@ def cross_gates(
             depth_error = factor * read_thickness(column.thickness_error, field, "thickness_error")
         labels.append(label)
         crossings.append([gate and _cross(field, gate, depth, depth_error) for gate in gates])
-    by_gate = []
     for gate, periods in zip(gates, zip(*crossings, strict=True), strict=True):
         if any(each is None for each in periods):
-            by_gate.append([{"reason": OFF_THE_ICE if gate else NO_GEOMETRY}] * len(labels))
+            rows: list[Row] = [{"reason": OFF_THE_ICE if gate else NO_GEOMETRY}] * len(labels)
         else:
             always_unsure = np.all([~each.known | each.doubted for each in periods], 0)
-            by_gate.append([_add(each, always_unsure, factor_error / factor) for each in periods])
-    return [[label | rows[n] for rows in by_gate] for n, label in enumerate(labels)]
+            rows = [_add(each, always_unsure, factor_error / factor) for each in periods]
+        yield [label | row for label, row in zip(labels, rows, strict=True)]
 
 
-def _add(crossing: _Crossing, always_unsure: Mask, sliding: float) -> dict[str, Any]:
+def _add(crossing: _Crossing, always_unsure: Mask, sliding: float) -> Row:
     """Add the pieces of a gate; `sliding` is the relative error of the depth factor."""
     flux, known = crossing.flux.sum(), crossing.known
     # Errors are added, not averaged: a gate is seldom wider than their correlation length.
@@ -140,7 +141,7 @@ def _cross(
     on_ice = field.nearest(field.ice, middles)
     if not on_ice.any():
         return None
-    on_map = on_ice[field.nearest(np.broadcast_to(True, field.ice.shape), middles)]
+    on_map = on_ice[field.contains(middles)]
     is_open = np.hypot(*np.diff(middles, axis=0).T) > field.spacing
     skips_ice = (is_open & (on_ice[:-1] | on_ice[1:])).any()
     points = middles[on_ice]

@@ -1,7 +1,4 @@
-"""Write the maps of a velocity as cloud-optimised GeoTIFFs.
-
-A GIS opens such a file without the flags, so it has no value where a vector is in doubt.
-"""
+"""Write the maps of a velocity as cloud-optimised GeoTIFFs."""
 
 import warnings
 from functools import partial
@@ -58,7 +55,8 @@ CLOUD_OPTIMISED = {"compress": "deflate", "overview_resampling": "nearest", "big
 def without_doubts(velocity: xr.Dataset) -> xr.Dataset:
     """Remove the vectors in doubt with their errors, or all if there is no result; lazily.
 
-    The ground beside the ice has passed the same checks, and stays as a test of the map.
+    A GIS opens a file without its flags. The ground beside the ice has passed the same checks, and
+    stays as a test of the map.
     """
     is_kept = xr.Variable((), not velocity.attrs.get("verdict"))
     if "flags" in velocity:

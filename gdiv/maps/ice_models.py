@@ -1,7 +1,6 @@
 """Read the grid of IGM or OGGM, and give a velocity that model's names, units, axes and gaps."""
 
 import warnings
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -19,10 +18,9 @@ from gdiv.maps.geotiffs import REPEATED_ATTRIBUTES
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.products import layer_attributes
 from gdiv.maps.reprojection import reproject_velocity
-from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.grid import grid_crs, pixel_centres, with_crs
-from gdiv.scenes.regridding import open_map, read_band
+from gdiv.scenes.regridding import MODEL_CRS, open_map, read_band
 
 AXES = ("y", "x")
 DESCRIPTIONS = {
@@ -37,20 +35,8 @@ DESCRIPTIONS = {
 SAME_SURFACE = 5.0
 #: Name of IGM's one number for the error of all vectors.
 IGM_ERROR = "velsurfobs_std"
-#: Attribute in which OGGM and IGM state their projection.
-PROJECTION = "pyproj_srs"
 #: Prefix of global attributes among the tags of GDAL.
 GLOBAL = "NC_GLOBAL#"
-
-
-@dataclass(frozen=True)
-class Observed:
-    """A velocity on the grid of a model, north up; gaps and the ground are NaN."""
-
-    grid: GeoBox
-    layers: dict[str, Image]
-    ice: Mask
-    attributes: dict[str, Any]
 
 
 def read_model_file(path: Path, crs: int | str | None) -> tuple[GeoBox, xr.Dataset]:
@@ -93,7 +79,7 @@ def _read_netcdf(path: Path) -> tuple[xr.Dataset, Any]:
         for axis in "xy":
             with open_map(path / axis) as file:
                 maps.coords[axis] = file.read(1).ravel()
-        crs = maps.attrs.get(PROJECTION)
+        crs = maps.attrs.get(MODEL_CRS)
         for name in names:
             with open_map(path / name) as file:
                 crs = crs or file.crs
@@ -114,8 +100,11 @@ def _read_netcdf(path: Path) -> tuple[xr.Dataset, Any]:
     return maps, crs
 
 
-def place_on_grid(field: Field, grid: GeoBox, keep_flagged: bool) -> Observed:
-    """Resample the vectors of the ice; the ground is removed first, or it would slow the margin."""
+def place_on_grid(field: Field, grid: GeoBox, own: xr.Dataset, keep_flagged: bool) -> xr.Dataset:
+    """Resample ``ice`` and its vectors to a grid, with the exact axes of the user's `own` maps.
+
+    The ground is removed first, or it would slow the margin.
+    """
     usable = field.measured if keep_flagged else field.trusted
     if not usable.any():
         raise ProductError(
@@ -135,17 +124,27 @@ def place_on_grid(field: Field, grid: GeoBox, keep_flagged: bool) -> Observed:
         maps = {name: np.asarray(velocity[name], np.float32) for name in DESCRIPTIONS}
     if np.isnan(maps["vx"]).all():
         raise ProductError("no cell of the grid has a velocity; check its place, CRS and cell size")
+
+    centres = own if own.coords else pixel_centres(grid)
     stated = with_own_period(field.dataset).attrs
+    observed = xr.Dataset({"ice": (AXES, ice.astype(np.float32), {"long_name": "ice mask"})})
+    for name, text in DESCRIPTIONS.items():
+        observed[name] = AXES, maps[name], {"units": "m yr-1", "long_name": text}
+    for axis in AXES:
+        observed[axis] = axis, np.array(centres[axis]), layer_attributes(axis), {"_FillValue": None}
+    projection = own.attrs.get(MODEL_CRS) or grid_crs(grid).proj.to_string()
     attributes = {name: stated[name] for name in REPEATED_ATTRIBUTES if stated.get(name)}
-    return Observed(grid, maps, ice, attributes | {FORMAT_KEY: FORMAT})
+    return observed.assign_attrs(attributes | {FORMAT_KEY: FORMAT, MODEL_CRS: projection})
 
 
-def arrange_for_igm(observed: Observed, own: xr.Dataset, dem: str | Path | None) -> xr.Dataset:
+def arrange_for_igm(
+    observed: xr.Dataset, grid: GeoBox, own: xr.Dataset, dem: str | Path | None
+) -> xr.Dataset:
     """Add the velocity to the user's `own` maps. IGM needs a surface, a rising y and no time."""
-    model = _empty(observed, own).assign(own.data_vars)
-    model.attrs = own.attrs | model.attrs
+    model = observed[list(AXES)].assign(own.data_vars)
+    model.attrs = own.attrs | observed.attrs
     if dem:
-        surface = read_elevation(dem, None, observed.grid)
+        surface = read_elevation(dem, None, grid)
         if np.isnan(surface).any():
             raise ProductError(
                 f"{dem} covers {np.floor(100 * np.isfinite(surface).mean()):.0f} % of the grid, "
@@ -159,19 +158,13 @@ def arrange_for_igm(observed: Observed, own: xr.Dataset, dem: str | Path | None)
             "input file with usurf or topg (--grid input.nc)"
         )
     if "icemask" not in model:
-        model["icemask"] = (AXES, observed.ice.astype(np.float32), {"long_name": "ice mask"})
+        model["icemask"] = observed.ice.variable
     for name in ("usurf", "icemask"):
         if name in model and f"{name}obs" not in model:
             model[f"{name}obs"] = model[name]
     for name, component in (("uvelsurfobs", "vx"), ("vvelsurfobs", "vy")):
-        labels = {"units": "m/y", "long_name": DESCRIPTIONS[component]}
-        model[name] = (AXES, observed.layers[component], labels)
-    errors = np.stack(
-        [
-            observed.layers[name][np.isfinite(observed.layers["vx"])]
-            for name in ("vx_error", "vy_error")
-        ]
-    )
+        model[name] = observed[component].assign_attrs(units="m/y").variable
+    errors = observed[["vx_error", "vy_error"]].to_array().values[:, observed.vx.notnull()]
     if np.isfinite(errors).any():
         model.attrs[IGM_ERROR] = float(np.sqrt(np.nanmean(errors**2)))
     return model.isel(y=slice(None, None, -1))
@@ -192,23 +185,6 @@ def _follow_surface(model: xr.Dataset) -> None:
             )
 
 
-def arrange_for_oggm(observed: Observed, own: xr.Dataset) -> xr.Dataset:
+def arrange_for_oggm(observed: xr.Dataset) -> xr.Dataset:
     """Name the maps like those of OGGM's shop, so that they can be appended to ``gridded_data``."""
-    model = _empty(observed, own)
-    for name, values in observed.layers.items():
-        labels = {"units": "m yr-1", "long_name": DESCRIPTIONS[name]}
-        model[f"gdiv_{name}"] = (AXES, values, labels)
-    return model
-
-
-def _empty(observed: Observed, own: xr.Dataset) -> xr.Dataset:
-    """A dataset with the user's exact coordinates and projection, or else those of the grid."""
-    centres = own if own.coords else pixel_centres(observed.grid)
-    axes = {
-        axis: xr.Variable(
-            axis, np.array(centres[axis]), layer_attributes(axis), {"_FillValue": None}
-        )
-        for axis in AXES
-    }
-    projection = own.attrs.get(PROJECTION) or grid_crs(observed.grid).proj.to_string()
-    return xr.Dataset(coords=axes, attrs=observed.attributes | {PROJECTION: projection})
+    return observed.drop_vars("ice").rename({name: f"gdiv_{name}" for name in DESCRIPTIONS})

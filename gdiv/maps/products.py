@@ -28,18 +28,7 @@ TIME_NAMES = {"year": "year", "start": "start of the period", "end": "end of the
 
 
 def speed(velocity: xr.Dataset) -> xr.DataArray:
-    """Compute the length of the velocity vector.
-
-    Parameters
-    ----------
-    velocity : xarray.Dataset
-        ``vx`` and ``vy`` in m/yr.
-
-    Returns
-    -------
-    xarray.DataArray
-        Speed in m/yr.
-    """
+    """Compute the length of the velocity vector, m/yr."""
     return np.hypot(velocity.vx, velocity.vy).assign_attrs(units="meter/year", long_name="speed")
 
 

@@ -7,7 +7,6 @@ import re
 import warnings
 from functools import partial
 from pathlib import Path
-from xml.etree.ElementTree import Element, SubElement, indent, tostring
 
 import geopandas as gpd
 import numpy as np
@@ -17,6 +16,7 @@ from rasterio import features
 
 from gdiv.base.parallel import return_freed_memory
 from gdiv.base.safe_writing import Content, encode_shapes, has_mark, write_results
+from gdiv.maps.centrelines import find_centreline
 from gdiv.maps.field import Field, ProductError
 from gdiv.maps.geotiffs import (
     VELOCITY_LAYERS,
@@ -25,8 +25,8 @@ from gdiv.maps.geotiffs import (
     warn_if_none_is_trusted,
     without_doubts,
 )
-from gdiv.maps.main_branch import SIGNIFICANT, find_centreline
 from gdiv.maps.periods import with_own_period
+from gdiv.maps.trends import SIGNIFICANT
 from gdiv.maps.years import annual_velocity, is_stack, select_year
 from gdiv.pixels.arrays import Image
 
@@ -34,8 +34,24 @@ from gdiv.pixels.arrays import Image
 LAYER_FILE = re.compile(
     rf"({'|'.join(VELOCITY_LAYERS)}|v_\d{{4}}|arrows|doubted|centreline)\.(tif|gpkg|qml)"
 )
-#: Version of QGIS whose form of styles is written; later ones read it too.
-VERSION = "3.22.0"
+#: Styles in the form of QGIS 3.22, which later versions read too.
+RASTER_STYLE = """\
+<qgis version="3.22.0"><pipe>
+  <rasterrenderer type="singlebandpseudocolor" band="1" opacity="1"
+      classificationMin="{low:g}" classificationMax="{high:g}"><rastershader>
+    <colorrampshader minimumValue="{low:g}" maximumValue="{high:g}" colorRampType="INTERPOLATED">
+      {stops}<rampLegendSettings suffix=" {unit}" orientation="2"/>
+    </colorrampshader>
+  </rastershader></rasterrenderer>
+</pipe></qgis>
+"""
+SHAPE_STYLE = """\
+<qgis version="3.22.0" styleCategories="Symbology"><renderer-v2 type="singleSymbol"><symbols>
+  <symbol type="{kind}" name="0" alpha="1">
+    <layer class="Simple{painter}"><Option type="Map">{options}</Option></layer>
+  </symbol>
+</symbols></renderer-v2></qgis>
+"""
 #: Beginning of these styles. QGIS itself begins one with its DOCTYPE.
 STYLE_MARK = rb'^<qgis version="3\.22\.0"'
 #: Colours of a ramp; an odd number gives the zero of a signed map its own.
@@ -87,12 +103,12 @@ def _plan_maps(field: Field, velocity: xr.Dataset, keep_flagged: bool) -> dict[s
         values = read(mean, name)
         if name == "v" or np.isfinite(values).any():
             files[f"{name}.tif"] = partial(write, mean, name)
-            files[f"{name}.qml"] = _choose_style(name, values)
+            files[f"{name}.qml"] = _style_raster(name, values)
     if is_stack(velocity):
         annual = annual_velocity(velocity)
         years = {year: select_year(annual, year) for year in annual.year.values.tolist()}
         # One scale, so that years can be compared.
-        style = _choose_style("v", np.stack([read(own, "v")[field.ice] for own in years.values()]))
+        style = _style_raster("v", np.stack([read(own, "v")[field.ice] for own in years.values()]))
         for year, own in years.items():
             files |= {f"v_{year}.tif": partial(write, own, "v"), f"v_{year}.qml": style}
     return files
@@ -100,13 +116,15 @@ def _plan_maps(field: Field, velocity: xr.Dataset, keep_flagged: bool) -> dict[s
 
 def _plan_shapes(field: Field, keep_flagged: bool) -> dict[str, Content]:
     """Make the GeoPackages that have a shape, with their styles."""
+    white = _style_shapes("line", line_color="255,255,255,255", line_width="0.25")  # millimetres
+    orange = _style_shapes("line", line_color="213,94,0,255", line_width="0.6")
+    hatched = _style_shapes("fill", color="128,128,128,200", style="diagonal_x", outline_style="no")
     layers = {
-        "arrows": (_draw_arrows(field, keep_flagged), _style_lines("255,255,255,255", 0.25)),
-        "doubted": (_outline_doubts(field), _style_hatching("128,128,128,200")),
+        "arrows": (_draw_arrows(field, keep_flagged), white),
+        "doubted": (_outline_doubts(field), hatched),
     }
     try:
-        line = gpd.GeoDataFrame(geometry=find_centreline(field))
-        layers["centreline"] = (line, _style_lines("213,94,0,255", 0.6))
+        layers["centreline"] = gpd.GeoDataFrame(geometry=find_centreline(field)), orange
     except ProductError as error:
         warnings.warn(f"no centreline is exported: {error}", stacklevel=2)
     marks = {key: value for key, value in field.dataset.attrs.items() if key == "synthetic"}
@@ -140,56 +158,23 @@ def _outline_doubts(field: Field) -> gpd.GeoDataFrame:
     return gpd.GeoDataFrame(rows, columns=["flags", "geometry"], crs=field.crs)
 
 
-def _choose_style(name: str, values: Image) -> str:
-    finite = abs(values[np.isfinite(values)])
-    limit = (float(np.percentile(finite, PERCENTILE)) if finite.size else 0) or 1.0
-    unit = "m/yr per year" if name.startswith("v_trend") else "m/yr"
-    if name == "v":
-        return _style_raster("viridis", 0, limit, unit)
-    if name.endswith("_error"):
-        return _style_raster("magma", 0, limit, unit)
-    return _style_raster("RdBu_r", -limit, limit, unit)
-
-
-def _style_raster(colours: str, low: float, high: float, unit: str) -> str:
-    """Colour the first band from `low` to `high` with a colour map of Matplotlib."""
+def _style_raster(name: str, values: Image) -> str:
+    """Colour a speed or an error from zero, and any other map to both sides of it."""
     import matplotlib as mpl  # slow to import
 
-    root = Element("qgis", version=VERSION)
-    limits = {"classificationMin": f"{low:g}", "classificationMax": f"{high:g}"}
-    kind = {"type": "singlebandpseudocolor", "band": "1", "opacity": "1"}
-    renderer = SubElement(SubElement(root, "pipe"), "rasterrenderer", kind | limits)
-    ends = {"minimumValue": f"{low:g}", "maximumValue": f"{high:g}"}
-    shader = SubElement(renderer, "rastershader")
-    ramp = SubElement(shader, "colorrampshader", ends, colorRampType="INTERPOLATED")
+    finite = abs(values[np.isfinite(values)])
+    high = (float(np.percentile(finite, PERCENTILE)) if finite.size else 0) or 1.0
+    unit = "m/yr per year" if name.startswith("v_trend") else "m/yr"
+    colours = "viridis" if name == "v" else "magma" if name.endswith("_error") else "RdBu_r"
+    low = -high if colours == "RdBu_r" else 0
+    stops = ""
     for fraction in np.linspace(0, 1, STOPS):
         value = f"{low + fraction * (high - low):.4g}"
         colour = mpl.colors.to_hex(mpl.colormaps[colours](fraction))
-        SubElement(ramp, "item", value=value, color=colour, alpha="255", label=f"{value} {unit}")
-    SubElement(ramp, "rampLegendSettings", suffix=f" {unit}", orientation="2")
-    return _as_text(root)
+        stops += f'<item value="{value}" color="{colour}" alpha="255" label="{value} {unit}"/>'
+    return RASTER_STYLE.format(low=low, high=high, stops=stops, unit=unit)
 
 
-def _style_lines(colour: str, width: float) -> str:
-    """Draw lines of a `width` in millimetres."""
-    return _style_shapes("line", "SimpleLine", line_color=colour, line_width=f"{width:g}")
-
-
-def _style_hatching(colour: str) -> str:
-    """Hatch polygons, so that the map below stays visible."""
-    return _style_shapes("fill", "SimpleFill", color=colour, style="diagonal_x", outline_style="no")
-
-
-def _style_shapes(kind: str, painter: str, **options: str) -> str:
-    root = Element("qgis", version=VERSION, styleCategories="Symbology")
-    symbols = SubElement(SubElement(root, "renderer-v2", type="singleSymbol"), "symbols")
-    symbol = SubElement(symbols, "symbol", type=kind, name="0", alpha="1")
-    settings = SubElement(SubElement(symbol, "layer", {"class": painter}), "Option", type="Map")
-    for name, value in options.items():
-        SubElement(settings, "Option", type="QString", name=name, value=value)
-    return _as_text(root)
-
-
-def _as_text(root: Element) -> str:
-    indent(root)
-    return tostring(root, encoding="unicode") + "\n"
+def _style_shapes(kind: str, **options: str) -> str:
+    tags = (f'<Option type="QString" name="{k}" value="{v}"/>' for k, v in options.items())
+    return SHAPE_STYLE.format(kind=kind, painter=kind.title(), options="".join(tags))

@@ -20,11 +20,7 @@ def format_value(value: float, error: float = np.nan) -> str:
     elif error > 0:  # and so not NaN
         digits = max(1, -math.floor(math.log10(max(error, FINEST))))
     else:
-        digits = (
-            1
-            if abs(value) >= 1 or not value
-            else 1 - math.floor(math.log10(max(abs(value), FINEST)))
-        )
+        digits = max(1, 1 - math.floor(math.log10(max(abs(value) or 1, FINEST))))
     spread = f" ± {max(error, 10**-digits):.{digits}f}" if np.isfinite(error) else ""
     return f"{value:z.{digits}f}{spread}"
 

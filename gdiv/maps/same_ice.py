@@ -1,8 +1,4 @@
-"""Average periods over the same trusted ice, although each lacks another part of it.
-
-The same ice is all that is trusted in any period. Where a period has a gap or a doubt in it, the
-ice gets the flow of the other periods, at the level of that period's trusted ice.
-"""
+"""Average periods over the same trusted ice, although each lacks another part of it."""
 
 from typing import NamedTuple
 
@@ -34,7 +30,11 @@ class Means(NamedTuple):
 
 
 def average_same_ice(vectors: Image, doubted: Mask) -> Means:
-    """Average vectors (periods, components, samples); a speed is a vector of one component."""
+    """Average vectors (periods, components, samples); a speed is a vector of one component.
+
+    The same ice is all that is trusted in any period. Where a period has a gap or a doubt in it,
+    the ice gets the flow of the other periods, at the level of that period's trusted ice.
+    """
     known = np.isfinite(vectors.sum(1)) & ~doubted
     ice = known.any(0)
     count = ice.sum() or np.nan

@@ -1,7 +1,5 @@
 """The speed or the flux of each year at points, in polygons and through gates, with its trend."""
 
-from typing import Any
-
 import geopandas as gpd
 import numpy as np
 import pandas as pd
@@ -9,12 +7,12 @@ import shapely
 import xarray as xr
 
 from gdiv.base.errors import listed
-from gdiv.maps.areas import ALL_ICE, IN_DOUBT, Row, average_shapes, warn_of_hidden_ice
-from gdiv.maps.field import ProductError
+from gdiv.maps.areas import ALL_ICE, IN_DOUBT, average_shapes, warn_of_hidden_ice
+from gdiv.maps.field import ProductError, select_around
 from gdiv.maps.flags import HALF
 from gdiv.maps.gates import Column, cross_gates
+from gdiv.maps.overlays import CHECK_PLACE, Row, tabulate_features
 from gdiv.maps.periods import PART_OF_YEAR
-from gdiv.maps.shapes import CHECK_PLACE, tabulate_features
 from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
 from gdiv.maps.trends import Change, judge_change
 from gdiv.maps.years import annual_velocity
@@ -38,25 +36,26 @@ def compute_series(
     if features is None:
         features = gpd.GeoDataFrame({"name": [ALL_ICE]}, geometry=[None])
         years, kinds = _years_of(velocity), pd.Series(["area"])
-        periods = [[_of_area(row)] for (row,) in average_shapes(years, None)]
+        measured = [list(map(_of_area, rows)) for rows in average_shapes(years, None)]
     else:
         years = _years_of(_around(velocity, features))
         kinds = pd.Series(shapely.get_dimensions(features.geometry.array)).map(KINDS)
-        periods = _measure(years, list(features.geometry), kinds == "gate", column)
+        measured = _measure(years, features.geometry, kinds == "gate", column)
     if column and not (kinds == "gate").any():
         raise ProductError("a thickness needs a gate; pass a line across the ice, or no thickness")
-    if not any("value" in row for rows in periods for row in rows):
+    if not any("value" in rows[0] for rows in measured):
         raise ProductError(f"{listed(features.name)} does not lie on the ice; {CHECK_PLACE}")
 
-    # The rows go period by period, as in the other tables, until each feature has its change.
-    features = features.assign(name=_number_namesakes(features.name))
-    rows = [row | {"kind": kind} for rows in periods for row, kind in zip(rows, kinds, strict=True)]
-    table = tabulate_features(rows, features, "no value for")
+    features = features.assign(name=_number_namesakes(features.name), kind=kinds)
+    table = tabulate_features(measured, features, "no value for")
     table = table.reindex(columns=list(dict.fromkeys([*COLUMNS, *table])))
     table["quantity"] = np.where((table.kind == "gate") & bool(column), "flux", "speed")
     table["unit"] = table.quantity.map(UNITS)
     warn_of_hidden_ice(table[table.value.notna()])
-    judged = [_with_change(own) for _, own in table.groupby("name", sort=False)]
+    judged = [
+        rows.assign(**judge_change(rows, rows.unit.iloc[0])._asdict())
+        for _, rows in table.groupby("name", sort=False)
+    ]
     table = pd.concat(judged, ignore_index=True)
     marks = {name: years.attrs[name] for name in (PART_OF_YEAR, "synthetic") if name in years.attrs}
     return table.assign(**marks)
@@ -73,34 +72,25 @@ def _years_of(velocity: xr.Dataset) -> xr.Dataset:
 
 def _around(velocity: xr.Dataset, features: gpd.GeoDataFrame) -> xr.Dataset:
     """Select the part of a map that the features need, so that little of a large store is read."""
-    west, south, east, north = features.total_bounds
-    window = {}
-    for axis, (low, high) in {"x": (west, east), "y": (south, north)}.items():
-        first, last = np.sort([abs(velocity[axis].values - end).argmin() for end in (low, high)])
-        window[axis] = slice(max(first - MARGIN, 0), last + MARGIN + 1)
     # The errors of a mean must not depend on the other features.
     has_areas = (shapely.get_dimensions(features.geometry.array) == 2).any()
     length = stated_length(velocity) if has_areas else None
-    return velocity.isel(window).assign_attrs({CORRELATION_LENGTH: length} if length else {})
+    part = select_around(velocity, features.total_bounds.reshape(2, 2), MARGIN)
+    return part.assign_attrs({CORRELATION_LENGTH: length} if length else {})
 
 
 def _measure(
-    years: xr.Dataset, shapes: list[Any], is_gate: pd.Series, column: Column | None
+    years: xr.Dataset, shapes: gpd.GeoSeries, is_gate: pd.Series, column: Column | None
 ) -> list[list[Row]]:
-    """Make the row of each shape in each year."""
-    periods: list[list[Row]] = [[{}] * len(shapes) for _ in range(years.sizes["year"])]
-    gates, others = np.flatnonzero(is_gate), np.flatnonzero(~is_gate)
-    if others.size:
-        averages = average_shapes(years, [shapes[n] for n in others])
-        for rows, means in zip(periods, averages, strict=True):
-            for n, mean in zip(others, means, strict=True):
-                rows[n] = _of_area(mean)
-    if gates.size:
-        crossings = cross_gates(years, [shapes[n] for n in gates], column or Column(1.0, 0.0, 1.0))
-        for rows, fluxes in zip(periods, crossings, strict=True):
-            for n, flux in zip(gates, fluxes, strict=True):
-                rows[n] = _of_gate(flux, as_speed=not column)
-    return periods
+    """Make the rows of each shape; the maps are read once for the gates, and once for the rest."""
+    means = average_shapes(years, list(shapes[~is_gate]))
+    fluxes = cross_gates(years, list(shapes[is_gate]), column or Column(1.0, 0.0, 1.0))
+    return [
+        [_of_gate(row, as_speed=not column) for row in next(fluxes)]
+        if is_line
+        else [_of_area(row) for row in next(means)]
+        for is_line in is_gate
+    ]
 
 
 def _of_area(mean: Row) -> Row:
@@ -143,7 +133,3 @@ def _number_namesakes(names: pd.Series) -> pd.Series:
     names = names.astype(str)
     numbers = names.groupby(names).cumcount() + 1
     return names.where(numbers == 1, names + " (" + numbers.astype(str) + ")")
-
-
-def _with_change(rows: pd.DataFrame) -> pd.DataFrame:
-    return rows.assign(**judge_change(rows, rows.unit.iloc[0])._asdict())

@@ -1,7 +1,5 @@
 """Standard errors of the speed, and of its mean over an area."""
 
-from typing import NamedTuple
-
 import numpy as np
 import numpy.typing as npt
 import xarray as xr
@@ -13,18 +11,6 @@ CORRELATION_LENGTH = "correlation_length"
 #: Fraction of the error variance of a pixel that is common to a whole area of any size. Chosen on
 #: the twins of Argentière and Tasman.
 COMMON = 0.1
-
-
-class MeanError(NamedTuple):
-    """Uncertainty of a mean in m/yr; only the random part decreases with the size of the area."""
-
-    random: float
-    systematic: float
-
-    @property
-    def total(self) -> float:
-        """Root sum of squares of both parts."""
-        return float(np.hypot(*self))
 
 
 def speed_error(velocity: xr.Dataset) -> xr.DataArray:
@@ -51,15 +37,18 @@ def stated_length(velocity: xr.Dataset) -> float | None:
     return float(length) if length > 0 else median_resolution(velocity)
 
 
-def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float) -> MeanError:
+def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float | None) -> float:
     """Compute the uncertainty of a mean of pixels with errors `sigma` (m/yr; NaN is ignored).
 
     There is one independent value per disc of the correlation `length`, in metres like `spacing`.
+    Without a length, all pixels share their error, which is the largest that a mean can have.
     """
     finite = sigma[np.isfinite(sigma)]
     if not finite.size:
-        return MeanError(float("nan"), float("nan"))
+        return np.nan
+    shared = float(finite.mean(dtype=float))
+    if not length:
+        return shared
     independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
-    mean_square = float(np.mean(finite**2))
-    random = np.sqrt((1 - COMMON) * mean_square / independent)
-    return MeanError(float(random), float(np.sqrt(COMMON * mean_square)))
+    variance = float(np.mean(finite**2)) * (COMMON + (1 - COMMON) / independent)
+    return min(float(np.sqrt(variance)), shared)

@@ -13,6 +13,7 @@ import xarray as xr
 from gdiv.maps.field import Field, Points, ProductError
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.standard_errors import median_resolution
+from gdiv.maps.trends import SIGNIFICANT
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import with_crs
 
@@ -27,8 +28,6 @@ MIN_SPREAD = 0.03
 #: Errors e with the correlation exp(-r²/L²) give a slope the variance 2 L² e² / (L² + 4 s²)² in a
 #: window of width s. Its maximum over all L is this factor times e² / s².
 WORST_CORRELATION = 1 / 8
-#: Errors by which a speed must exceed zero to define the axes of the flow.
-SIGNIFICANT = 2.0
 DESCRIPTIONS = {
     "e_xx": "strain rate along x",
     "e_yy": "strain rate along y",
@@ -48,7 +47,7 @@ PRIOR = (
 
 def compute_strain(field: Field, scale: float | None = None) -> xr.Dataset:
     """Compute strain rates with errors (1/yr), in windows `scale` metres wide at half maximum."""
-    pixel = field.spacing * field.ground
+    pixel = field.pixel
     smallest, largest = MIN_PIXELS * pixel, max(field.ice.shape) * pixel
     resolution = median_resolution(field.dataset)
     if scale is None:

@@ -43,7 +43,8 @@ def summarise_speeds(velocity: xr.Dataset, target: Mask, stable: Mask) -> dict[s
     errors = velocity.v_error.where(target)
     valid_speeds = speed[np.isfinite(speed)]
     median, high = np.percentile(valid_speeds, [50, 95]) if valid_speeds.size else (np.nan, np.nan)
-    ground = stable_ground_velocity(velocity, stable)
+    ground = np.stack([velocity[name].values[stable] for name in ("vx", "vy")])
+    x, y = ground[:, np.isfinite(ground).all(0)]
     values = {
         "with_velocity": valid_speeds.size / max(speed.size, 1),
         "median_speed": median,
@@ -51,25 +52,10 @@ def summarise_speeds(velocity: xr.Dataset, target: Mask, stable: Mask) -> dict[s
         "median_error": float(errors.median()),
         "gcos_goal": share_within(errors, GCOS_GOAL),
         "gcos_threshold": share_within(errors, GCOS_THRESHOLD),
-        "stable_bias": ground["bias"],
-        "stable_nmad": ground["nmad"],
+        "stable_bias": np.hypot(np.median(x), np.median(y)) if x.size else np.nan,
+        "stable_nmad": pool_components(nmad(x), nmad(y)) if x.size else np.nan,
     }
     return {name: float(v) if np.isfinite(v) else None for name, v in values.items()}
-
-
-def stable_ground_velocity(velocity: xr.Dataset, stable: Mask) -> dict[str, float]:
-    """Compute the apparent velocity of stable ground in m/yr; NaN without a value on it.
-
-    ``bias`` is the length of the median vector, and ``nmad`` pools both components.
-    """
-    vectors = np.stack([velocity[name].values[stable] for name in ("vx", "vy")])
-    x, y = vectors[:, np.isfinite(vectors).all(0)]
-    if not x.size:
-        return dict.fromkeys(("bias", "nmad"), float("nan"))
-    return {
-        "bias": float(np.hypot(np.median(x), np.median(y))),
-        "nmad": float(pool_components(nmad(x), nmad(y))),
-    }
 
 
 def summarise_headline(velocity: xr.Dataset) -> dict[str, Any]:

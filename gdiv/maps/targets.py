@@ -1,7 +1,6 @@
 """Export a velocity for another program: check the request, choose year and grid, and write."""
 
 import warnings
-from dataclasses import dataclass
 from pathlib import Path
 
 import pyproj
@@ -19,53 +18,49 @@ from gdiv.maps.years import list_years, select_year
 from gdiv.scenes.grid import grid_crs, require_crs, without_cf_notes
 
 
-@dataclass(frozen=True)
-class Request:
-    """Options of an export, which `gdiv.accessor.GdivAccessor.export` explains."""
-
-    year: int | None = None
-    grid: str | Path | None = None
-    crs: int | str | None = None
-    resolution: float | None = None
-    dem: str | Path | None = None
-    keep_flagged: bool = False
-    overwrite: bool = False
-
-
 @without_cf_notes()
-def export_velocity(velocity: xr.Dataset, target: str, path: Path, request: Request) -> Path:
-    """Write a velocity, which is north up, for one of the `TARGETS`."""
-    _check_request(target, path, request)
-    velocity = require_crs(_choose_year(velocity, target, request.year))
-    grid, own = _choose_grid(velocity, request)
+def export_velocity(
+    velocity: xr.Dataset,
+    target: str,
+    path: Path,
+    year: int | None,
+    grid_file: str | Path | None,
+    crs: int | str | None,
+    resolution: float | None,
+    dem: str | Path | None,
+    keep_flagged: bool,
+    overwrite: bool,
+) -> Path:
+    """Write a velocity, which is north up, for one of the `TARGETS`; see ``.gdiv.export``."""
+    if target not in TARGETS:
+        raise ProductError(f"cannot export for {target!r}; choose one of {listed(TARGETS)}")
+    if dem and target != "igm":
+        raise ProductError("only the export for IGM takes an elevation model; leave it out")
+    if grid_file and resolution is not None:
+        raise ProductError("a grid has its own resolution; pass only one of them")
+    if grid_file and Path(grid_file).resolve() == path.resolve():
+        raise ProductError(f"the export would replace its grid {path}; name another output")
+    _check_path(target, path, overwrite)
+    velocity = require_crs(_choose_year(velocity, target, year))
+    grid, own = _choose_grid(velocity.odc.geobox, grid_file, crs, resolution)
     if verdict := velocity.attrs.get("verdict"):
         warnings.warn(verdict, stacklevel=4)
     if target in ("igm", "oggm"):
-        observed = place_on_grid(Field(velocity), grid, request.keep_flagged)
+        observed = place_on_grid(Field(velocity), grid, own, keep_flagged)
         if target == "igm":
-            model = arrange_for_igm(observed, own, request.dem)
-        else:
-            model = arrange_for_oggm(observed, own)
-        return write_dataset(model, path)
+            return write_dataset(arrange_for_igm(observed, grid, own, dem), path)
+        return write_dataset(arrange_for_oggm(observed), path)
     if grid != velocity.odc.geobox:
         velocity = reproject_velocity(velocity.compute(), grid, abs(grid.resolution.x))
     if target == "netcdf":
         return write_netcdf(velocity, path)
     from gdiv.maps.qgis import write_layers  # loads much of SciPy
 
-    write_layers(velocity, path, request.keep_flagged)
+    write_layers(velocity, path, keep_flagged)
     return path
 
 
-def _check_request(target: str, path: Path, request: Request) -> None:
-    if target not in TARGETS:
-        raise ProductError(f"cannot export for {target!r}; choose one of {listed(TARGETS)}")
-    if request.dem and target != "igm":
-        raise ProductError("only the export for IGM takes an elevation model; leave it out")
-    if request.grid and request.resolution is not None:
-        raise ProductError("a grid has its own resolution; pass only one of them")
-    if request.grid and Path(request.grid).resolve() == path.resolve():
-        raise ProductError(f"the export would replace its grid {path}; name another output")
+def _check_path(target: str, path: Path, overwrite: bool) -> None:
     if not path.exists():
         return
     if path.is_dir() != (target == "qgis"):
@@ -75,7 +70,7 @@ def _check_request(target: str, path: Path, request: Request) -> None:
         return
     if path.is_dir() and not (path / SPEED_STYLE).exists():
         raise ProductError(f"{path} contains other files; name a new folder")
-    if not request.overwrite:
+    if not overwrite:
         raise ProductError(
             f"{path} already exists; name another output, or add --overwrite or overwrite=True"
         )
@@ -93,26 +88,25 @@ def _choose_year(velocity: xr.Dataset, target: str, year: int | None) -> xr.Data
     return select_year(velocity, year)
 
 
-def _choose_grid(velocity: xr.Dataset, request: Request) -> tuple[GeoBox, xr.Dataset]:
-    """The grid of the export, and the maps of the user's file on it."""
-    source: GeoBox = velocity.odc.geobox
-    crs = None if request.crs is None else _check_crs(request.crs)
+def _choose_grid(
+    source: GeoBox, file: str | Path | None, crs: int | str | None, resolution: float | None
+) -> tuple[GeoBox, xr.Dataset]:
+    """Choose the grid of the export, and read the maps of the user's `file` on it."""
+    crs = None if crs is None else _check_crs(crs)
     grid, own = source, xr.Dataset()
-    if request.grid:
-        grid, own = read_model_file(Path(request.grid), crs)
+    if file:
+        grid, own = read_model_file(Path(file), crs)
         _check_crs(grid_crs(grid).to_wkt())
         if crs and grid.crs != crs:
-            raise ProductError(f"{request.grid} states another projection; leave out the CRS")
+            raise ProductError(f"{file} states another projection; leave out the CRS")
         if not grid.extent.intersects(source.footprint(grid_crs(grid))):
-            raise ProductError(f"{request.grid} does not overlap the velocity; check its CRS")
-    resolution = abs(grid.resolution.x) if request.resolution is None else request.resolution
+            raise ProductError(f"{file} does not overlap the velocity; check its CRS")
+    cell = abs(grid.resolution.x) if resolution is None else resolution
     largest = min(source.shape) * abs(source.resolution.x) / 2  # leaves two rows and columns
-    if not 0 < resolution <= largest:
-        raise ProductError(
-            f"the resolution must be between 0 and {largest:g} m, got {resolution:g}"
-        )
-    if not request.grid and (crs or request.resolution):
-        grid = _make_grid(source, crs, resolution)
+    if not 0 < cell <= largest:
+        raise ProductError(f"the resolution must be between 0 and {largest:g} m, got {cell:g}")
+    if not file and (crs or resolution):
+        grid = _make_grid(source, crs, cell)
     check_limit("pixels", grid.width * grid.height, "the grid of the export")
     return grid, own
 

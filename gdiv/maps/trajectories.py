@@ -9,7 +9,7 @@ import shapely
 
 from gdiv.base.errors import listed
 from gdiv.maps.field import Field, Points, ProductError
-from gdiv.maps.shapes import (
+from gdiv.maps.overlays import (
     CHECK_PLACE,
     NO_GEOMETRY,
     Places,
@@ -19,8 +19,6 @@ from gdiv.maps.shapes import (
 )
 from gdiv.pixels.arrays import Image
 
-#: Longest path in perimeters of the map; only a path that circles is longer.
-MAX_PERIMETERS = 1
 #: Speed below which ice without a stated error counts as still, m/yr.
 MIN_SPEED = 1e-3
 
@@ -47,7 +45,8 @@ def trace_paths(
     rows = [{"reason": "it is not on ice" if each else NO_GEOMETRY} for each in places.geometry]
     for index, track, reason in zip(np.flatnonzero(on_ice), tracks, reasons, strict=True):
         rows[index] = _describe(field, np.array(track), reason, limit, goal) | {"reason": ""}
-    return gpd.GeoDataFrame(tabulate_features(rows, places, "no path for start"), crs=field.crs)
+    table = tabulate_features([[row] for row in rows], places, "no path for start")
+    return gpd.GeoDataFrame(table, crs=field.crs)
 
 
 def _heading(field: Field, points: Points) -> tuple[Points, Image]:
@@ -66,7 +65,7 @@ def _advance(
     moving = np.arange(len(points))
     elapsed = np.zeros(len(points))
     step = sign * field.spacing
-    for _ in range(MAX_PERIMETERS * 2 * sum(field.ice.shape)):
+    for _ in range(2 * sum(field.ice.shape)):  # only a path that circles exceeds the perimeter
         first, _ = _heading(field, points)
         direction, _ = _heading(field, points + step / 2 * np.nan_to_num(first))
         direction = np.nan_to_num(np.where(np.isnan(direction), first, direction))
@@ -75,7 +74,7 @@ def _advance(
         turns_back = (first * onward).sum(1) * (first * direction).sum(1) <= 0
         stops = {
             "time": elapsed[moving] >= years,
-            "edge of the map": ~field.nearest(np.broadcast_to(True, field.ice.shape), middles),
+            "edge of the map": ~field.contains(middles),
             "margin": ~field.nearest(field.ice, middles),
             "no vector": np.isnan(speed),
             "stalls": turns_back
@@ -86,7 +85,7 @@ def _advance(
         reasons[moving[~goes]] = reason[~goes]
         moving = moving[goes]
         points = (points + step * direction)[goes]
-        elapsed[moving] += field.spacing * field.ground / speed[goes]
+        elapsed[moving] += field.pixel / speed[goes]
         for index, point in zip(moving, points, strict=True):
             tracks[index].append(point)
         if not moving.size:
@@ -100,7 +99,7 @@ def _describe(
     """Cut a track at its time or its goal, and add up its steps."""
     middles = (track[:-1] + track[1:]) / 2
     direction, speed = _heading(field, middles)
-    length = field.spacing * field.ground
+    length = field.pixel
     duration = length / speed
     numbers = np.arange(len(track))
     steps = float(np.interp(years, np.append(0, duration.cumsum()), numbers))

@@ -10,7 +10,7 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.maps.rounding import choose_unit, format_percent, format_value
 from gdiv.pixels.arrays import Series
 
-#: Standard errors from which a trend is significant; chance exceeds them in one case of twenty.
+#: Standard errors from which a trend or a speed is significant; chance gives that once in twenty.
 SIGNIFICANT = 2.0
 #: Probability below which chance does not explain the scatter of the years around their line.
 UNLIKELY = 0.002
