@@ -1,5 +1,8 @@
-"""A stack of three years with uniform, known velocities, made without the solver."""
+"""Stacks of three years with known velocities, made without the solver."""
 
+from functools import cache
+
+import known_flow
 import numpy as np
 import pandas as pd
 import xarray as xr
@@ -44,6 +47,16 @@ def make_stack():
     years = make_years()
     mean = years.isel(year=1, drop=True).copy(deep=True)
     return with_years(mean, (select_year(years, year) for year in SPEEDS))
+
+
+def slowing_channel():
+    """Copy the channel of `known_flow` with its years; making it anew would take far longer."""
+    return _make_channel().copy(deep=True)
+
+
+@cache
+def _make_channel():
+    return known_flow.with_years(known_flow.make_channel())
 
 
 def with_time_axis(stack):

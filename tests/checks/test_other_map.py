@@ -8,9 +8,10 @@ from pathlib import Path
 import pytest
 import rioxarray
 import yaml
-from known_flow import make_channel, with_years
+from known_flow import make_channel
 from small_world import write_scenes
 from two_layers import DATES
+from yearly_maps import slowing_channel
 
 from gdiv.catalog import ItsLive
 from gdiv.checks import other_map
@@ -19,7 +20,7 @@ from gdiv.maps.field import Field
 
 
 def test_the_difference_names_both_periods(tmp_path):
-    stack = with_years(make_channel())
+    stack = slowing_channel()
     daily = ((stack.v + 5) / 365.25).assign_attrs(units="m/day")
     daily[:, :100].rio.to_raster(tmp_path / "v.tif")
     other = other_map.read_other_map(str(tmp_path / "v.tif"), "Peer", "2017", stack.odc.geobox)

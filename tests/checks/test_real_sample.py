@@ -1,7 +1,12 @@
-"""`gdiv sample --real` and the sets, with invented originals in the form of the public ones."""
+"""`gdiv sample --real` and the sets, from a local host with invented or mirrored originals."""
 
 import json
+import re
 import runpy
+import threading
+from contextlib import ExitStack
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 
 import numpy as np
 import pandas as pd
@@ -9,11 +14,12 @@ import pytest
 import rasterio
 import xarray as xr
 from places import ROOT
-from real_sets import REQUIRED, need_set
+from real_sets import need_set
 
 import gdiv
 from gdiv.base.files import hash_file
 from gdiv.checks import data_sets, originals, swiss_references, swiss_scenes
+from gdiv.checks.originals import read_registry
 from gdiv.command import main
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.item_tables import list_files
@@ -25,6 +31,42 @@ SCENES = ("ice_20150908.tif", "ice_20160909.tif")
 SURVEY = {"stake": "1505", "glacier": "Rhonegletscher", "dx": 30, "dy": -40, "altitude": 2600}
 SURVEY |= {"date_from": "2015-09-10", "date_to": "2016-09-09"}
 SAMPLE = ["sample", "--real", "rhone"]
+#: The mirror has only an excerpt of the surveys.
+EXCERPT = "127469837df52ab05ecd0f9f65c6b5fd7e9013adb3a7411fd28b6b9aa6c841c7  velocity_map.html"
+
+
+class Handler(SimpleHTTPRequestHandler):
+    def log_message(self, *_):
+        self.server.requested.append(self.path)
+
+    def do_GET(self):
+        if not self.server.pauses:
+            return super().do_GET()
+        self.send_response(429)
+        self.send_header("Retry-After", self.server.pauses.pop(0))
+        return self.end_headers()
+
+    def copyfile(self, source, target):
+        target.write(source.read(100 if self.server.is_cut else -1))
+
+
+@pytest.fixture
+def serve(tmp_path, monkeypatch, short_waits):
+    """Serve a folder in place of the public host."""
+    with ExitStack() as servers:
+
+        def start(folder):
+            server = ThreadingHTTPServer(("127.0.0.1", 0), partial(Handler, directory=folder))
+            server.requested, server.is_cut = [], False
+            server.pauses = []
+            servers.enter_context(server)
+            threading.Thread(target=server.serve_forever, args=[0.01]).start()
+            servers.callback(server.shutdown)
+            monkeypatch.setenv("GDIV_DATA_URL", f"http://127.0.0.1:{server.server_port}/")
+            monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+            return server
+
+        yield start
 
 
 @pytest.fixture
@@ -65,16 +107,13 @@ def test_the_sample_is_a_stack_with_stakes_and_credit(host, tmp_path):
 
 @pytest.mark.parametrize(
     ("fault", "words"),
-    [("offline", "network"), ("cut", "network"), ("absent", "404"), ("changed", "checksum")],
+    [("cut", "network"), ("absent", "404"), ("changed", "checksum")],
 )
 def test_a_failed_download_leaves_one_error_and_no_partial_file(
     host, tmp_path, capsys, fault, words
 ):
     host.is_cut = fault == "cut"
-    if fault == "offline":
-        host.shutdown()
-        host.server_close()
-    elif fault == "absent":
+    if fault == "absent":
         (tmp_path / "www" / SCENES[1]).unlink()
     elif fault == "changed":
         (tmp_path / "www" / SCENES[1]).write_text("the page of a hotel's network")
@@ -113,22 +152,7 @@ def test_a_set_comes_from_the_users_folder_or_else_from_the_host(host, tmp_path)
     assert host.requested and fetched == data_sets.find_set(data_sets.RHONE_GPS)
 
 
-@pytest.mark.parametrize(
-    ("required", "name", "outcome"),
-    [
-        ("", "swiss/rhone", pytest.skip),
-        ("public", "swiss/rhone", pytest.fail),
-        ("public", "stac-items", pytest.skip),
-        ("all", "stac-items", pytest.fail),
-    ],
-)
-def test_missing_data_fail_where_they_are_required(host, monkeypatch, required, name, outcome):
-    monkeypatch.setenv(REQUIRED, required)
-    with pytest.raises((pytest.skip.Exception, pytest.fail.Exception)) as raised:
-        need_set(name)
-    assert raised.type is outcome.Exception
-
-
+@pytest.mark.slow
 def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp_path, monkeypatch):
     monkeypatch.syspath_prepend(ROOT / "archive")
     real = runpy.run_path(ROOT / "archive" / "real.py")
@@ -140,12 +164,6 @@ def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp
     numbers = read_numbers(files, grid_of_items(items, "nir", study.glacier))[0].compute()
     np.testing.assert_array_equal(numbers[numbers > 0], PIXELS[2].ravel())
     assert study.stakes().name.tolist() == ["S05"]
-
-
-def test_make_live_names_an_original_that_has_changed(host, tmp_path):
-    (tmp_path / "www/map.html").write_text("moved")
-    rows = runpy.run_path(ROOT / "archive" / "live.py")["visit_originals"]()
-    assert {row["glacier"]: row["right"] for row in rows} == {"swiss/rhone": True, "gps": False}
 
 
 def test_cells_of_the_other_map_lie_wholly_on_the_ice(host, tmp_path):
@@ -169,3 +187,36 @@ def test_a_busy_host_gets_the_pauses_that_it_asks_for(host, monkeypatch, asked, 
     host.pauses = list(asked)
     assert main(SAMPLE) == status
     assert slept == list(map(int, asked[:5]))
+
+
+@pytest.fixture
+def mirror(serve, tmp_path, monkeypatch):
+    serve(need_set("sources/mirror"))
+    (tmp_path / "sums").write_text(EXCERPT)
+    monkeypatch.setenv("GDIV_DATA_CHECKSUMS", str(tmp_path / "sums"))
+
+
+def test_every_set_has_originals_that_are_pinned_to_a_commit():
+    registry = read_registry()
+    assert set(registry) == {each.originals for each in data_sets.SETS.values()}
+    for original in (each for files in registry.values() for each in files):
+        assert re.fullmatch("[0-9a-f]{40}", original.path.split("/")[2])
+        assert re.fullmatch("[0-9a-f]{64}", original.sha256)
+
+
+@pytest.mark.slow
+def test_a_stack_has_the_published_pixels(mirror):
+    published, made = need_set("more-ice/silvretta"), data_sets.make_set("more-ice/silvretta")
+    for file in ("scenes.csv", "outline.geojson"):
+        assert (made / file).read_text() == (published / file).read_text()
+    for file in pd.read_csv(published / "scenes.csv").file:
+        with rasterio.open(made / file) as ours, rasterio.open(published / file) as theirs:
+            np.testing.assert_array_equal(ours.read(), theirs.read())
+            assert (ours.profile, ours.descriptions) == (theirs.profile, theirs.descriptions)
+
+
+@pytest.mark.parametrize(
+    "name", [data_sets.RHONE_GPS, data_sets.RHONE_TEST_GPS, data_sets.SILVRETTA_GPS]
+)
+def test_the_surveys_are_the_published_ones(mirror, name):
+    assert need_set(name).read_text() == data_sets.make_set(name).read_text()

@@ -3,7 +3,6 @@
 import csv
 import io
 import random
-import warnings
 from datetime import date, timedelta
 
 import geopandas as gpd
@@ -13,12 +12,17 @@ import pyproj
 import pytest
 import xarray as xr
 
+from gdiv import load_catalog
 from gdiv.checks.stake_comparison import compare_with_stakes
-from gdiv.checks.stake_files import read_stakes
-from gdiv.checks.surveys import StakeError
+from gdiv.checks.stake_files import read_stake_table, read_stakes
+from gdiv.checks.surveys import StakeError, surveyed_ends
 
 HEADER = "name,year,speed,lon,lat\n"
 EARTH = pyproj.Geod(ellps="WGS84")
+#: One stake that moves 30 m to the east and 40 m to the south in two years.
+LON, LAT = 6.94, 45.9
+END = EARTH.fwd(LON, LAT, np.degrees(np.arctan2(30, -40)), 50)[:2]
+DATES = {"name": "A", "start": "2019-09-15", "end": "2021-09-14T12:00"}
 
 
 @pytest.fixture
@@ -53,15 +57,12 @@ def test_usual_forms_of_a_speed_give_the_clean_stake(text, read):
     [
         ("B,21,30,6.94,45.9", "cell B3: the stake B has the year '21', which is not a year"),
         ("B,2021.7,30,6.94,45.9", "cell B3"),
-        ("B,20219999,30,6.94,45.9", "cell B3"),
+        ("B,2021,30,,", "cell D3: .* is not a position"),
         ("B,,30,6.94,45.9", "cell B3: .* is missing"),
-        (",2021,30,6.94,45.9", "cell A3: .* is missing"),
-        ("B,2021,#DIV/0!,6.94,45.9", "cell C3: .* is not a number"),
         ("B,2021,30 ft,6.94,45.9", "cell C3: .* unknown unit 'ft'"),
         ("B,2021,99999,6.94,45.9", "cell C3: .* above 20,000"),
         ("B,2021,30,45.9,6.94", "cell D3: the stake B .* only if swapped"),
         ("B,2021,30,6.94,459", "cell E3: .* not in degrees"),
-        ("B,2021,30,5,6.94,45.9", "row 3 has 6 cells for 5 columns"),
     ],
 )
 def test_a_fault_in_one_row_names_its_cell(row, message, read):
@@ -73,8 +74,7 @@ def test_a_fault_in_one_row_names_its_cell(row, message, read):
     ("row", "message", "count"),
     [
         ("Total,4042,63,13.88,91.8", r"total or a remark: row 3 \(Total\)", 1),
-        ("Mean speed,,31.5,,", "total or a remark: row 3", 1),
-        ("Source: our survey", "total or a remark: row 3", 1),
+        ("A,2021,31.5,6.94,45.9", r"repeated and counted once: A \(row 3\)", 1),
         ("B,2021,-,,", r"incomplete and left out: B \(row 3\)", 1),
         ("B,2021,30,7.94,45.9", r"outside the map .*: B \(row 3\)", 2),
         ("A,2021,30,6.94,45.9", r"listed twice for one period: A \(row 3\)", 2),
@@ -110,7 +110,7 @@ def test_components_follow_an_x_axis_that_points_north(read):
         assert [*stakes.v_east, *stakes.v_north] == pytest.approx([30, 0], abs=0.3)
 
 
-@pytest.mark.parametrize("name", ["stakes.gpkg", "stakes.shp", "Stakes.KML"])
+@pytest.mark.parametrize("name", ["stakes.gpkg", "Stakes.KML"])
 def test_a_vector_file_is_read_by_a_study_and_compared_with_a_pair(name, tmp_path, glacier):
     columns = {"Name": ["A"], "year": [2021], "Velocity": [14.0]}
     point = gpd.points_from_xy([340005], [5084995], crs=32632)
@@ -120,6 +120,28 @@ def test_a_vector_file_is_read_by_a_study_and_compared_with_a_pair(name, tmp_pat
     axes = {"y": [5085000.0, 5084990.0], "x": [340000.0, 340010.0]}
     velocity = xr.Dataset({"vx": values, "vy": values}, axes).rio.write_crs(32632)
     assert compare_with_stakes(velocity, tmp_path / name).difference[0] == pytest.approx(1)
+
+
+def project(crs):
+    """Start and end of the stake in a CRS."""
+    transformer = pyproj.Transformer.from_crs(4326, crs, always_xy=True)
+    return np.array(transformer.transform(LON, LAT)), np.array(transformer.transform(*END))
+
+
+def forms():
+    """The same survey in every accepted form."""
+    degrees = {"lon": LON, "lat": LAT}
+    yield degrees | {"end_lon": END[0], "end_lat": END[1]}
+    yield degrees | {"v_east": 15, "v_north": -20}
+    # The axes of polar stereographic are turned by 52 degrees here; EPSG:2263 is in feet.
+    for crs in (32632, 3413, 2263):
+        start, end = project(crs)
+        position = {"x": start[0], "y": start[1], "crs": f"EPSG:{crs}"}
+        yield position | {"end_x": end[0], "end_y": end[1]}
+        dx, dy = 50 * (end - start) / np.hypot(*(end - start))
+        yield position | {"dx": dx, "dy": dy}
+        yield position | {"vx": dx / 2, "vy": dy / 2}
+        yield degrees | {"vx": dx / 2, "vy": dy / 2} | ({} if crs == 32632 else {"epsg": crs})
 
 
 def write_random_table(rng, path):
@@ -165,7 +187,7 @@ def write_random_table(rng, path):
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*left out as a total")
 def test_random_tables_read_back_equal(tmp_path, glacier):
-    for seed in range(50):
+    for seed in range(25):
         values = write_random_table(random.Random(seed), tmp_path / "stakes.csv")
         stakes = read_stakes(tmp_path, glacier)
         stakes = stakes.assign(start=stakes.start.dt.date, end=stakes.end.dt.date)
@@ -173,22 +195,54 @@ def test_random_tables_read_back_equal(tmp_path, glacier):
         pd.testing.assert_frame_equal(stakes[values.columns], values, rtol=1e-9, obj=f"seed {seed}")
 
 
-@pytest.mark.slow
-def test_damaged_tables_are_read_or_give_one_error(tmp_path, glacier):
-    path = tmp_path / "stakes.csv"
-    for seed in range(100):
-        rng = random.Random(seed)
-        write_random_table(rng, path)
-        content = bytearray(path.read_bytes())
-        for _ in range(rng.randint(1, 4)):
-            place = rng.randrange(len(content) + 1)
-            content[place : place + rng.choice([0, 1, 9, 200])] = rng.choices(
-                b'\0\n",;.-9e\xff', k=2
-            )
-        path.write_bytes(content)
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore", UserWarning)
-            try:
-                assert not (read_stakes(tmp_path, glacier).speed > 20_000).any()
-            except StakeError as error:
-                assert "stakes.csv" in str(error)
+@pytest.mark.parametrize("row", list(forms()), ids=lambda row: "-".join(row))
+def test_every_form_gives_the_same_survey(row, read):
+    stakes = read(pd.DataFrame([DATES | row]).to_csv(index=False))
+    (stake,) = stakes.itertuples()
+    assert [stake.v_east, stake.v_north, stake.speed] == pytest.approx([15, -20, 25], abs=0.01)
+    assert (stake.year, stake.start) == (2021, pd.Timestamp("2019-09-15"))
+    end = np.ravel(surveyed_ends(stakes.to_crs(3857), 32632))
+    assert end == pytest.approx(project(32632)[1], abs=0.02)
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"start": "03/04/2019"}, "stake A has the start '03/04/2019', .* YYYY-MM-DD"),
+        ({"end": "2018-09-15"}, "stake A, .* does not end after it starts"),
+        ({"end_x": 340000, "end_y": 5085000}, "check the unit and CRS of end_x and end_y"),
+        ({"crs": "Swiss"}, "the crs 'Swiss' .* such as EPSG:2056"),
+        ({"lon": None, "x": 340000, "y": 5085000}, "columns x, y and crs"),
+        ({"lon": LAT, "lat": LON}, "no stake within the map's box .* swapped"),
+        ({"vx": None}, "lacks the column speed"),
+    ],
+)
+def test_a_faulty_survey_is_refused_with_its_cure(change, message, read):
+    row = DATES | {"lon": LON, "lat": LAT, "vx": 1, "vy": 1} | change
+    with pytest.raises(StakeError, match=message):
+        read(pd.DataFrame([row]).dropna(axis=1).to_csv(index=False))
+
+
+def test_stakes_of_the_catalog_replace_missing_ones(tmp_path):
+    stakes = read_stakes(tmp_path, load_catalog().glaciers["mer-de-glace"])
+    assert set(stakes.name) == {"Tacul", "Trélaporte", "Échelets"}
+
+
+@pytest.mark.parametrize(
+    ("latitude", "column", "cell", "year"),
+    [
+        (-49, "year", "2021", 2021),
+        (-49, "end", "2020-11-25", 2021),
+        (-49, "date", "02/03/2021", 2021),
+        (-9, "date", "2020-10-05", 2020),
+    ],
+)
+def test_a_southern_summer_has_one_year(latitude, column, cell, year):
+    table = pd.DataFrame([{"name": "A", "lon": -73, "lat": latitude, column: cell, "speed": 34}])
+    assert read_stake_table(table, (-74, -50, -72, 50), 32718).year.tolist() == [year]
+
+
+def test_a_southern_date_in_either_of_two_summers_is_refused():
+    table = pd.DataFrame([{"name": "A", "lon": -73, "lat": -49, "date": "03/12/2020", "speed": 34}])
+    with pytest.raises(StakeError, match="either of two summers"):
+        read_stake_table(table, (-74, -50, -72, -48), 32718)

@@ -6,17 +6,18 @@ import geopandas as gpd
 import nbformat
 import pytest
 from browsing import CELLS, IDLE, needs_chromium, open_in_lab, serving_lab, watch_page
-from figure_data import EPSG, make_map, make_outline
+from known_flow import CENTRE, make_channel
 
 from gdiv import draw_outline
 
 pytestmark = pytest.mark.slow
-TRIANGLE = {"xs": [[340_100, 340_300, 340_200]], "ys": [[5_089_700, 5_089_700, 5_089_900]]}
+SCENE = make_channel(shape=(40, 40)).v
+TRIANGLE = {"xs": [CENTRE[0] + [-100, 100, 0]], "ys": [CENTRE[1] + [-100, -100, 100]]}
 
 
 @pytest.fixture
 def drawing():
-    drawing = draw_outline(make_map().rio.write_crs(EPSG))
+    drawing = draw_outline(SCENE)
     drawing._receive(TRIANGLE)  # like the browser
     return drawing
 
@@ -25,17 +26,17 @@ def drawing():
 def test_an_outline_has_the_format_of_its_suffix_and_can_be_saved_again(
     drawing, tmp_path, name, start
 ):
-    assert drawing.to_frame().crs == EPSG
+    assert drawing.to_frame().crs == 32632
     drawing.save(tmp_path / name)
     drawing._receive({axis: 2 * rings for axis, rings in TRIANGLE.items()})
     path = drawing.save(tmp_path / name)
     assert path.read_bytes().startswith(start) and list(tmp_path.iterdir()) == [path]
-    assert gpd.read_file(path).to_crs(EPSG).area.tolist() == pytest.approx([20_000] * 2, rel=1e-3)
+    assert gpd.read_file(path).to_crs(32632).area.tolist() == pytest.approx([20_000] * 2, rel=1e-3)
 
 
 def test_saving_destroys_nothing_of_the_user(drawing, tmp_path):
-    make_outline().to_file(tmp_path / "own.gpkg")
-    make_outline().to_file(drawing.save(tmp_path / "extended.gpkg"), layer="moraines")
+    drawing.to_frame().to_file(tmp_path / "own.gpkg")
+    drawing.to_frame().to_file(drawing.save(tmp_path / "extended.gpkg"), layer="moraines")
     edited = gpd.read_file(drawing.save(tmp_path / "edited.geojson"))
     edited.set_geometry(edited.envelope).to_file(tmp_path / "edited.geojson")
     (tmp_path / "notes.json").write_text("my notes")
@@ -48,9 +49,9 @@ def test_saving_destroys_nothing_of_the_user(drawing, tmp_path):
 
 def test_errors_explain_drawing_a_missing_crs_and_an_unknown_format(drawing, tmp_path):
     with pytest.raises(ValueError, match="hold the button to begin"):
-        draw_outline(make_map().rio.write_crs(EPSG)).to_frame()
+        draw_outline(SCENE).to_frame()
     with pytest.raises(ValueError, match="no CRS"):
-        draw_outline(make_map())
+        draw_outline(SCENE.drop_vars("spatial_ref"))
     with pytest.raises(ValueError, match=r"use \.geojson or \.gpkg"):
         drawing.save(tmp_path / "outline.shp")
 
@@ -87,7 +88,7 @@ def draw_rectangle(page, left, right):
 @needs_chromium
 @pytest.mark.timeout(900)
 def test_polygons_are_closed_and_survive_a_reload_without_any_other_host(browser, tmp_path):
-    make_map().rio.write_crs(EPSG).rio.to_raster(tmp_path / "scene.tif")
+    SCENE.rio.to_raster(tmp_path / "scene.tif")
     sources = (
         "import gdiv; outline = gdiv.draw_outline('scene.tif'); outline",
         "outline.save('outline.gpkg'); outline.to_frame().area.tolist()",
@@ -128,7 +129,6 @@ def test_polygons_are_closed_and_survive_a_reload_without_any_other_host(browser
         page.locator(".jp-Cell").nth(2).locator(".bk-Canvas").wait_for()
         sources = "[...Bokeh.documents.at(-1).all_models].filter(each => each.data?.xs)"
         assert page.evaluate(f"{sources}.map(each => each.data.xs.length)") == [1]
-        page.screenshot(path=tmp_path / "drawn.png")
         page.close()
     assert len(gpd.read_file(tmp_path / "outline.gpkg")) == 1
     assert not [url for url in requests if not url.startswith((lab, "data:"))]

@@ -1,7 +1,9 @@
-"""The report states the result, answers clicks offline, and shows users' text as text."""
+"""The report states the result and its methods, answers clicks offline, and escapes users' text."""
 
+import re
 import subprocess
 import sys
+import warnings
 
 import numpy as np
 import pandas as pd
@@ -10,15 +12,19 @@ import pytest
 from browsing import needs_chromium, watch_page
 from core_install import BLOCK
 from known_flow import CENTRE, make_channel, make_flow, point, with_years
-from yearly_maps import with_time_axis
+from two_layers import make_cube
+from yearly_maps import slowing_channel, with_time_axis
 
-from gdiv.figures.report_contents import COMPANIONS
+import gdiv
+from gdiv.figures.report_contents import COMPANIONS, Contents, Context
+from gdiv.figures.report_sections import describe_methods, write_paragraph
 from gdiv.jobs.output_folder import check_outputs
-from gdiv.jobs.outputs import Context, save_product
+from gdiv.jobs.outputs import save_product
 from gdiv.jobs.replaced import Replaced
+from gdiv.maps.field import Field
 from gdiv.maps.rounding import format_value
+from gdiv.scenes.sensors import describe_sensors
 
-pytestmark = pytest.mark.slow
 TEXT = "Glacier d'Été </script><i>A & B</i> $name $\\x$"
 
 
@@ -29,6 +35,7 @@ def folder(tmp_path_factory):
     stack.flags_2023[:50, 100:] |= 1024
     stack["flags"][:, 80:120] |= 1024  # the middle of the centreline
     row = {"name": TEXT, "year": 2021, "measured": 50.0, "estimated": 53.0, "difference": 3.0}
+    row |= {"error": 2.0, "status": "compared"}
     image = np.random.default_rng(0).random(stack.v.shape)
     context = Context(TEXT, image, TEXT, pd.DataFrame([row]), [(TEXT, "cloud")], [TEXT], [TEXT])
     save_product(stack, "test", Replaced(folder), {}, context=context)
@@ -43,6 +50,7 @@ def click(page, east, north):
     return page.inner_text("#point")
 
 
+@pytest.mark.slow
 def test_a_stack_is_saved_with_its_report_pictures_and_profile(folder):
     faults = check_outputs(folder)
     assert {*COMPANIONS, "years.zarr", "v_trend.tif"} <= set(faults) and not any(faults.values())
@@ -125,6 +133,7 @@ def test_without_scripts_the_page_has_its_words_and_still_pictures(folder, brows
     page.close()
 
 
+@pytest.mark.slow
 def test_a_failed_older_stack_states_no_speed(tmp_path):
     stack = with_years(make_flow(lambda x, y: (0 * x, 0 * y))).assign_attrs(verdict="add scenes")
     older = with_time_axis(stack).drop_vars(
@@ -135,22 +144,20 @@ def test_a_failed_older_stack_states_no_speed(tmp_path):
     assert "There is no centreline" in text and "only a part of any change" in text
 
 
-def test_a_pair_warns_of_its_bias_and_claims_no_cross_validation(tmp_path):
+@pytest.mark.slow
+def test_a_pair_warns_of_its_bias_and_replaces_only_another_report(tmp_path):
     pair = make_channel().assign_attrs(scene_dates="2020-08-15 2021-08-15", pairs=1, travel_years=1)
-    text = pair.gdiv.to_report(tmp_path / "report.html").read_text(encoding="utf-8")
+    path = pair.gdiv.to_report(tmp_path / "report.html")
+    text = pair.gdiv.to_report(path).read_text(encoding="utf-8")
     assert "one pair of images, which can read too slow" in text
     assert "none to hold out" in text and "Cross-validation" not in text
-
-
-def test_a_report_replaces_only_another_report(tmp_path):
-    path = make_channel().gdiv.to_report(tmp_path / "report.html")
-    make_channel().gdiv.to_report(path)
     path.write_text("<h1>My thesis</h1>")
     with pytest.raises(FileExistsError):
-        make_channel().gdiv.to_report(path)
+        pair.gdiv.to_report(path)
     assert path.read_text() == "<h1>My thesis</h1>"
 
 
+@pytest.mark.slow
 def test_a_large_noisy_stack_stays_below_ten_megabytes(tmp_path):
     noise = np.random.default_rng(0).random((3, 1000, 1000), np.float32)
     mean = make_flow(lambda x, y: 90 * noise[:2], lambda x, y: abs(y) < 4900, noise.shape[1:])
@@ -158,8 +165,64 @@ def test_a_large_noisy_stack_stays_below_ten_megabytes(tmp_path):
     assert stack.gdiv.to_report(tmp_path / "report.html", image=noise[2]).stat().st_size < 10e6
 
 
+@pytest.mark.slow
 def test_the_core_install_reports_on_a_single_map(tmp_path):
     make_channel().gdiv.to_netcdf(tmp_path / "map.nc")
     code = "import gdiv, xarray; xarray.load_dataset('map.nc').gdiv.to_report('report.html')"
     subprocess.run([sys.executable, "-c", BLOCK + code], cwd=tmp_path, check=True)
     assert "40.0 ± 2.0 m/yr" in (tmp_path / "report.html").read_text(encoding="utf-8")
+
+
+def make_stack(**attributes):
+    stack = slowing_channel()
+    stack["flags"][:, :50] |= 1024
+    return stack.assign_attrs(attributes, source="gdiv 1.0", synthetic="false")
+
+
+def test_the_paragraph_has_dates_sensor_bands_resolution_flags_and_ground():
+    facts = {"sensor": "Sentinel-2", "bands": "B08 0.52, B02 0.48, B04 0.00", "registration": "ice"}
+    html = describe_methods(Contents(make_stack(model="smooth physics", **facts), Context()))
+    for text in (
+        "4 Sentinel-2 scenes from 15 August 2020 to 15 August 2023",
+        "in the near-infrared and blue bands.",
+        "pixels of 10 m (WGS 84 / UTM zone 32N)",
+        "resolution is 200 m",
+        "where the scenes did not confirm the motion",
+        "the 75 % of the ice that has no such flag",
+        "Too little stable ground",
+        "The creep of polycrystalline ice",
+    ):
+        assert text in html
+    assert not any(text in html for text in ("By default", "0.52", "does not record", "RAFT"))
+
+
+@pytest.mark.parametrize(
+    ("files", "bands", "expected"),
+    [
+        (["LC08_L1TP_194028_20200803_B8.TIF"], "B8 1.00", "Landsat 8/9 scenes .*the panchromatic"),
+        (["LC08_B8.tif", "S2B_B08.tif"], "B8 1.00", "8/9 and Sentinel-2 scenes .*the B8 band"),
+        (["S2B_B08.tif", "drone.tif"], "red 1.00", "4 scenes .*red band.*not record its sensor"),
+    ],
+)
+def test_a_band_gets_its_colour_only_from_a_known_sensor(files, bands, expected):
+    stack = make_stack(bands=bands, **describe_sensors(files))
+    assert re.search(expected, describe_methods(Contents(stack, Context())))
+
+
+def test_a_foreign_map_is_not_credited_to_gdiv():
+    assert "gdiv" not in describe_methods(Contents(make_channel(), Context()))
+
+
+@pytest.mark.slow
+def test_the_paragraph_follows_the_options_and_the_ground_of_a_run():
+    cube = make_cube(masked=False)
+    with warnings.catch_warnings(action="ignore"):
+        plain = gdiv.velocity_from_stack(cube, stationary=False, physics=False, steady=True)
+        usual = gdiv.velocity_from_stack(make_cube(masked=True))
+        two = cube.isel(scene=[0, 3]).drop_vars(["glacier", "stable"], errors="ignore")
+        pair = gdiv.velocity_from_pair(two)
+    plain, usual, pair = (write_paragraph(Field(each)) for each in (plain, usual, pair))
+    for text in ("patterns that stay in place", "Glen", "each year", "Too little stable ground"):
+        assert text in usual and text not in plain
+    assert "taken to be steady" in plain and "on the stable ground around the ice" in plain
+    assert "No stable ground was used" in pair and "Cross-validation" not in pair

@@ -1,71 +1,24 @@
-"""Maps of one velocity."""
+"""Maps and graphs show the numbers of their velocity, and hold every label."""
+
+from itertools import combinations
 
 import geopandas as gpd
 import matplotlib.pyplot as plt
 import numpy as np
 import pandas as pd
 import pytest
-from figure_data import legend_of, make_velocity, titles_of
-from known_flow import line, make_channel, point, with_years
+import xarray as xr
+from known_flow import CENTRE, line, make_channel, make_flow, point, with_years
+from matplotlib.collections import QuadMesh
+from yearly_maps import slowing_channel, with_time_axis
 
-from gdiv.figures import plot_speed_map, plot_trend, plot_velocity
-
-
-def test_velocity_has_panels_for_speed_error_and_pairs_or_quality():
-    velocity = make_velocity()
-    figure = plot_velocity(velocity, 40)
-    titles = ["speed (m/yr)", "1-sigma error (m/yr)", "number of pairs"]
-    assert titles_of(figure.axes[:3]) == titles
-    assert figure.axes[0].images[-1].get_clim() == (0, 40)
-    (arrows,) = figure.axes[0].collections
-    slopes = arrows.V / arrows.U
-    assert slopes == pytest.approx(0.5), "along the flow"
-    assert figure.axes[2].images[-1].get_clim() == (0, 5)
-    alone = velocity.drop_vars("count").assign(quality=velocity.v / 100)
-    assert titles_of(plot_velocity(alone).axes[:3]) == [*titles[:2], "quality (0 to 1)"]
-
-
-def test_noise_has_no_arrows():
-    velocity = make_velocity()
-    (arrows,) = plot_velocity(velocity.assign(v_error=velocity.v)).axes[0].collections
-    assert arrows.N == 0
-
-
-def test_the_outline_is_drawn_on_the_speed():
-    """Without it, the apparent motion of the ground beside the ice would look like ice."""
-    velocity = make_velocity()
-    outside = velocity.x > velocity.x.mean()
-    flagged = velocity.assign(flags=16 * outside.broadcast_like(velocity.v).astype("uint8"))
-    margin = plot_velocity(flagged).axes[0].collections[-1].get_paths()[0]
-    assert margin.vertices[:, 0] == pytest.approx(float(velocity.x.mean()), abs=20)
-    assert len(plot_velocity(flagged.where(~outside)).axes[0].collections) == 1, "only arrows"
-
-
-@pytest.mark.filterwarnings("error")
-def test_a_pair_without_a_vector_is_plotted_without_a_warning():
-    velocity = make_velocity().drop_vars("count")
-    empty = velocity.where(velocity.v < 0).assign(quality=0 * velocity.v)
-    assert plot_velocity(empty).axes[0].images[-1].get_clim() == (0, 1)
-
-
-def test_a_stretched_colour_bar_has_no_label_beyond_its_limit():
-    """Labels of larger speeds would be drawn at its end."""
-    velocity = make_velocity()
-    slow = velocity.assign(v=velocity.v.where(velocity.x > velocity.x.mean(), 1.0))
-    figure = plot_velocity(slow, max_speed=72)
-    figure.canvas.draw()
-    bar = next(axis for axis in figure.axes if axis.get_yscale() == "function")
-    assert max(bar.get_yticks()) <= 72
-    assert 0 < bar.get_yticks()[1] < 72 / 9, "the lowest third of the bar has a label, too"
-
-
-def test_the_large_map_needs_no_flags_and_no_projection():
-    velocity = make_velocity()[["v", "vx", "vy", "v_error"]]
-    assert plot_speed_map(velocity).axes[0].get_xlabel() == "easting (km)"
+from gdiv import figures
+from gdiv.figures import plot_maps, plot_trend
+from gdiv.maps.areas import average_years
 
 
 def test_the_trend_is_mapped_on_the_ice_and_hatched_within_its_error():
-    stack = with_years(make_channel())
+    stack = slowing_channel()
     stack.v_trend_error[:50] = 6
     stack["flags"][:, :20] |= 1024
     axis = plot_trend(stack.sortby("y")).axes[0]
@@ -93,17 +46,112 @@ def test_a_map_is_drawn_into_given_axes_with_stakes_and_gates_of_any_crs(tmp_pat
     np.testing.assert_allclose(axis.lines[0].get_xydata(), gate.get_coordinates(), atol=0.01)
     assert [text.get_text() for text in axis.texts] == [r"\$A\$", "snout"]
     assert axis.get_xlim() == (679_000, 681_000), "the user can draw more in the CRS of the map"
-    assert legend_of(axis) == ["in doubt"] and "synthetic" in axis.get_title("left")
+    assert axis.get_legend().texts[0].get_text() == "in doubt"
+    assert "synthetic" in axis.get_title("left")
     assert not (other.has_data() or figure.legends or figure.get_suptitle())
     assert figure.get_size_inches().tolist() == [8, 3] and plt.get_fignums() == [figure.number]
 
 
-def test_stakes_may_be_a_table_of_surveys_but_must_lie_on_the_map(tmp_path):
-    x, y = point(100, 50).coords[0]
-    table = pd.DataFrame({"name": "A", "x": x, "y": y, "crs": 32632, "year": [2021, 2022]})
-    table.assign(speed=40).to_csv(tmp_path / "stakes.csv", index=False)
-    for stakes in (table.assign(speed=40), str(tmp_path / "stakes.csv")):
-        axis = make_channel().gdiv.plot_map(stakes=stakes).axes[0]
-        assert axis.collections[-1].get_offsets().tolist() == [pytest.approx([x, y])]
+@pytest.mark.slow
+@pytest.mark.parametrize(("shape", "rows"), [((90, 40), 1), ((40, 40), 2)])
+def test_maps_share_a_linear_scale_and_their_titles_stay_apart(shape, rows):
+    speed = xr.DataArray(np.ones(shape), {"y": -np.arange(shape[0]), "x": np.arange(shape[1])})
+    titles = [f"paper-horn-schunck, {year}" for year in range(2016, 2022)]
+    velocity = xr.Dataset({"vx": speed, "vy": speed})
+    figure = plot_maps(dict.fromkeys(titles, velocity), speed > 0, 100)
+    figure.canvas.draw()
+    axes = [axis for axis in figure.axes if axis.images]
+    assert {axis.images[0].norm(25) for axis in axes} == {0.25}
+    assert len({round(axis.bbox.y0) for axis in axes}) == rows
+    boxes = [axis.get_tightbbox() for axis in axes]
+    assert [box.count_overlaps(boxes) for box in boxes] == [1] * 6
+
+
+@pytest.fixture
+def stack():
+    return slowing_channel()
+
+
+def test_speed_in_time_has_the_years_and_their_error_of_change(stack):
+    (axis,) = figures.plot_speed_in_time(stack).axes
+    np.testing.assert_allclose(axis.lines[0].get_ydata()[::3], [48, 40, 32], rtol=1e-3)
+    bands = [np.ptp(band.get_paths()[0].vertices[:, 1]) for band in axis.collections]
+    assert bands == pytest.approx([1, 2])
+    assert "Slowed by 20" in axis.figure.get_suptitle() and "synthetic" in axis.get_title("left")
+
+
+def test_a_gap_in_one_year_of_an_older_stack_is_no_change():
+    steady = with_time_axis(with_years(make_channel(), dict.fromkeys([2021, 2022, 2023], 1)))
+    for name in ("annual_v", "annual_vx"):
+        steady[name][0, 30:70] = steady[name][1] = np.nan
+    first, missing, last = average_years(steady.drop_vars("glacier_speed")).v
+    assert first == pytest.approx(last, rel=1e-3) and np.isnan(missing)
+
+
+def test_distance_against_time_has_each_year_and_its_difference(stack):
+    axes = figures.plot_profile_in_time(stack.gdiv.profile()).axes
+    for axis, expected in zip(axes, ([60, 50, 40], [10, 0, -10]), strict=False):
+        rows = [np.ma.median(mesh.get_array()) for mesh in axis.findobj(QuadMesh)]
+        np.testing.assert_allclose(rows, expected, atol=0.1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("factor", "columns"), [(0.01, 40), (300, None)])
+def test_labels_stay_apart_and_within_the_figure(factor, columns):
+    stack = with_time_axis(slowing_channel())
+    stack = stack.assign({name: factor * stack[name] for name in ("v", "annual_v", "v_trend")})
+    profile, part = stack.gdiv.profile(), stack.isel(x=slice(columns))
+    for figure in (
+        part.gdiv.plot(),
+        part.gdiv.plot_map(),
+        figures.plot_trend(part),
+        figures.plot_speed_in_time(stack),
+        figures.plot_speed_along(profile),
+        figures.plot_profile_in_time(profile),
+    ):
+        figure.draw_without_rendering()
+        parts = [[each] for each in (*figure.texts, *figure.legends)]
+        parts += [[axis.patch, axis.xaxis, axis.yaxis] for axis in figure.axes]
+        boxes = [(n, each.get_tightbbox()) for n, part in enumerate(parts) for each in part]
+        boxes = [(n, box) for n, box in boxes if box and box.width]
+        assert all(figure.bbox.count_contains(box.corners()) == 4 for _, box in boxes)
+        assert not any(a.overlaps(b) for (m, a), (n, b) in combinations(boxes, 2) if m != n)
+
+
+def test_arrows_follow_the_flow_where_it_exceeds_its_noise_and_the_scale_is_true():
+    velocity = make_flow(lambda x, y: (30 + 0 * x, 15 + 0 * y))
+    velocity.v_error[:, 100:] = 20
+    axis = velocity.gdiv.plot(max_speed=40).axes[0]
+    arrows = axis.collections[0]
+    slopes = arrows.V / arrows.U
+    assert slopes == pytest.approx(0.5) and arrows.X.max() < CENTRE[0]
+    assert axis.images[0].get_clim() == (0, 40) and axis.texts[0].get_text() == "0.5 km"
+    assert np.ptp(axis.lines[0].get_xdata()) * np.ptp(axis.get_xlim()) == pytest.approx(500)
+
+
+@pytest.mark.parametrize("method", ["plot", "plot_map"])
+def test_north_is_up_in_a_map_and_in_the_image_below_it(method):
+    velocity = make_flow(lambda x, y: (30 + y / 20, 0 * y), lambda x, y: x == x)
+    upside_down = velocity.sortby("y")
+    axis = getattr(upside_down.gdiv, method)(image=upside_down.v.values).axes[0]
+    assert len(axis.images) == 2
+    for picture in axis.images:
+        np.testing.assert_array_equal(picture.get_array(), velocity.v)
+
+
+def test_a_row_of_maps_shows_only_the_ice_and_its_stakes_on_one_scale():
+    velocity, (x, y) = make_channel(), CENTRE
+    sites = pd.DataFrame({"x": [x], "y": [y], "speed": [12.0]})
+    axis = plot_maps({"stack": velocity}, velocity["flags"] == 0, 1, sites).axes[0]
+    (picture,), (circles,) = axis.images, axis.collections
+    assert picture.get_array().count() == 60 * 200
+    assert picture.norm.vmax == pytest.approx(50, rel=0.05), "the given limit was too low"
+    assert circles.to_rgba(circles.get_array()[0]) == picture.to_rgba(12.0)
+
+
+def test_stakes_may_be_a_table_but_must_lie_on_the_map():
+    table = pd.DataFrame({"name": ["A"], "x": CENTRE[0], "y": CENTRE[1], "crs": 32632})
+    axis = make_channel().gdiv.plot_map(stakes=table).axes[0]
+    assert axis.collections[-1].get_offsets().tolist() == [pytest.approx(CENTRE)]
     with pytest.raises(ValueError, match="no stake lies on the map; check its CRS"):
         make_channel().gdiv.plot_map(stakes=point(9000, 0))

@@ -11,7 +11,7 @@ from known_flow import make_flow, with_years
 
 import gdiv
 from gdiv.base.safe_writing import is_kept_elsewhere, write_results
-from gdiv.maps.flags import DOUBTS, FLAGS
+from gdiv.maps.flags import FLAGS
 from gdiv.maps.product_files import arrange_for_ticoi, plan_product
 
 #: Row on the ice, and columns: in doubt, in doubt only in 2022, with few pairs, and unflagged.
@@ -37,7 +37,7 @@ def has_values(path, row=ROW):
 
 @pytest.mark.parametrize("chunks", [None, {}])
 def test_only_vectors_in_doubt_are_left_out(stack, chunks, tmp_path):
-    stored = stack.gdiv.to_zarr(tmp_path / "velocity.zarr")
+    stored = stack[["v", "v_error", "v_trend", "flags"]].gdiv.to_zarr(tmp_path / "velocity.zarr")
     lazy = xr.open_dataset(stored, decode_coords="all", chunks=chunks)
     if chunks is not None:  # Zarr chooses chunks by their bytes, so flags have larger ones
         lazy["v"] = lazy.v.chunk(y=30)
@@ -48,13 +48,6 @@ def test_only_vectors_in_doubt_are_left_out(stack, chunks, tmp_path):
     assert has_values(tmp_path / "v.tif", row=80) == [False, True, True, True], "the ground"
     lazy.gdiv.to_geotiff(tmp_path, keep_flagged=True)
     assert all(has_values(tmp_path / "v.tif")) and lazy.v.notnull().all()
-
-
-@pytest.mark.parametrize("doubt", DOUBTS)
-def test_every_doubt_counts(stack, doubt, tmp_path):
-    stack["flags"][:, 150:] |= FLAGS[doubt]
-    stack[["v", "flags"]].gdiv.to_geotiff(tmp_path)
-    assert has_values(tmp_path / "v.tif") == [False, True, True, False]
 
 
 @pytest.mark.slow
@@ -74,7 +67,7 @@ def test_each_year_has_its_own_doubts(stack, tmp_path):
 
 def test_without_a_result_no_file_has_a_speed_and_each_says_why(stack, tmp_path):
     stack.attrs["verdict"] = "no motion"
-    write_results(tmp_path, plan_product(stack, "test"), is_kept_elsewhere)
+    write_results(tmp_path, plan_product(stack[["v", "flags"]], "test"), is_kept_elsewhere)
     with rasterio.open(tmp_path / "v.tif") as file:
         assert np.isnan(file.read()).all() and file.tags()["VERDICT"] == "no motion"
     item = json.loads((tmp_path / "item.json").read_text())
@@ -82,12 +75,12 @@ def test_without_a_result_no_file_has_a_speed_and_each_says_why(stack, tmp_path)
     assert arrange_for_ticoi(stack).vx.isnull().all()
     assert xr.open_zarr(tmp_path / "velocity.zarr").v.notnull().all()
     with pytest.warns(UserWarning, match="no motion.*keep_flagged"):
-        stack.gdiv.to_geotiff(tmp_path)
+        stack[["v", "flags"]].gdiv.to_geotiff(tmp_path)
 
 
 def test_still_ice_has_its_limit_in_place_of_speeds(stack, tmp_path):
     stack["flags"][:50] |= FLAGS["stationary"]
     with pytest.warns(UserWarning, match="every vector is in doubt"):
-        stack.assign_attrs(still_below=1.5).gdiv.to_geotiff(tmp_path)
+        stack[["v", "flags"]].assign_attrs(still_below=1.5).gdiv.to_geotiff(tmp_path)
     with rasterio.open(tmp_path / "v.tif") as file:
         assert file.tags()["STILL_BELOW"] == "1.5" and not any(has_values(file.name))

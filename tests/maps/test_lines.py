@@ -1,10 +1,11 @@
-"""Centrelines and profiles of glaciers whose shape is known."""
+"""Centrelines, profiles and paths of glaciers whose flow is known."""
 
 import geopandas as gpd
 import numpy as np
 import pytest
 import shapely
-from known_flow import CENTRE, FACTORS, line, make_channel, make_flow, point, with_years
+from known_flow import CENTRE, FACTORS, line, make_channel, make_flow, point
+from yearly_maps import slowing_channel
 
 import gdiv
 from gdiv.maps.field import ProductError
@@ -41,9 +42,9 @@ def test_the_centreline_crosses_a_dead_tongue_and_a_point_selects_a_tributary():
 
 
 def test_a_profile_has_the_speed_of_each_year_and_none_of_the_ground():
-    stack = with_years(make_channel())
+    stack = slowing_channel()
     across = gpd.GeoSeries([line((0, -400), (0, 700))], crs=32632).to_crs(4326)
-    profile = stack.sortby("y").chunk().gdiv.profile(across, step=7)
+    profile = stack.sortby("y").gdiv.profile(across, step=7)
     y = profile.distance.values - 400
     inner = abs(y) < 290
     expected = np.outer(list(FACTORS.values()), 50 * (1 - (y[inner] / 300) ** 4))
@@ -76,3 +77,41 @@ def test_the_centreline_prefers_a_dead_tongue_to_a_longer_tributary_of_unknown_f
     velocity = make_flow(lambda x, y: (40.0 * ((y < -250) & (x < 400)), 0 * y), is_ice)
     x, y = corners(velocity.gdiv.centreline())
     assert x[-1] > 900 and y.max() < -250
+
+
+def test_travel_time_and_its_error_in_a_flow_that_accelerates():
+    velocity = make_flow(lambda x, y: (20 + 0.05 * x, 0 * y))
+    path = velocity.gdiv.paths(point(0, 0), to=line((804, -99), (804, 99))).iloc[0]
+    assert path.ends == "line" and path["length"] == pytest.approx(804, abs=0.1)
+    assert path.years == pytest.approx(np.log(60.2 / 20) / 0.05, rel=1e-3)
+    assert path.years_error == pytest.approx(2 / 0.05 * (1 / 20 - 1 / 60.2), rel=1e-3)
+    assert path.sideways_error == pytest.approx(2 * path.years)
+    past = velocity.gdiv.paths(point(804, 0), path.years, upstream=True).iloc[0]
+    assert past.ends == "time" and shapely.get_point(past.geometry, -1).distance(point(0, 0)) < 0.5
+
+
+def test_vectors_that_follow_the_ice_for_a_year_do_not_cut_a_bend():
+    def chords(x, y):
+        shift = (x + 1j * y) * (np.exp(0.1j) - 1)
+        return shift.real, shift.imag
+
+    velocity = make_flow(chords, lambda x, y: np.hypot(x, y) < 480).assign_attrs(travel_years=1.0)
+    path = velocity.gdiv.paths(point(300, 0), years=10 * np.pi).geometry[0]
+    assert shapely.get_point(path, -1).distance(point(-300, 0)) < 2  # uncorrected, 44 m
+
+
+def test_each_path_states_why_it_ends():
+    velocity = make_channel()
+    velocity.vx[35:45, 180:] = np.nan
+    velocity.vx[55:65, 180:] = 1
+    velocity["flags"][25:35, 180:] = 16
+    velocity["flags"][45:55, 180:] = 1024
+    starts = [*(point(600, y) for y in (0, 100, -100, 200)), point(900, 100)]
+    paths = velocity.gdiv.paths(gpd.GeoSeries(starts, crs=32632))
+    assert list(paths.ends) == ["edge of the map", "no vector", "stalls", "margin", "no vector"]
+    np.testing.assert_allclose(paths["length"], [400, 200, 200, 200, 0], atol=1)
+    np.testing.assert_allclose(paths.doubted, [0.5, 0, 0, 0, 0], atol=0.01)
+    with pytest.raises(ProductError, match=r"start 1 .*not on ice; .*CRS"):
+        velocity.gdiv.paths(point(0, 400))
+    with pytest.raises(ProductError, match="upstream=True"):
+        velocity.gdiv.paths(point(0, 0), years=-5)

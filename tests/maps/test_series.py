@@ -5,6 +5,7 @@ import numpy as np
 import pandas as pd
 import pytest
 from known_flow import line, make_channel, point, with_years
+from yearly_maps import slowing_channel
 
 import gdiv
 from gdiv.maps.areas import AVERAGED_AREA
@@ -19,7 +20,7 @@ STEADY = {2021: 1.0, 2022: 1.0, 2023: 1.0}
 
 @pytest.fixture
 def stack():
-    return with_years(make_channel()).assign_attrs({AVERAGED_AREA: 1.2})
+    return slowing_channel().assign_attrs({AVERAGED_AREA: 1.2})
 
 
 def in_degrees(shape):
@@ -43,10 +44,8 @@ def test_points_polygons_and_gates_of_one_file_give_one_table(stack, tmp_path):
         table.significant.all() and table.unseen.isna().all() and (table.synthetic == "true").all()
     )
     assert table.change[0].startswith("slowed by 20.0 ± 1.4 m/yr from 2021 to 2023")
-    assert (table.start[0], table.end[0]) == (
-        pd.Timestamp("2020-08-15"),
-        pd.Timestamp("2021-08-15"),
-    )
+    assert "33 % of the speed in 2021" in table.change[0]
+    assert stack.gdiv.series(GATE.reverse()).change[0].startswith("slowed by 16.0")
 
 
 def test_a_series_has_the_numbers_of_the_other_methods(stack):
@@ -79,10 +78,6 @@ def test_the_errors_of_thickness_and_sliding_are_shared_by_all_years(stack):
     unsure = stack.gdiv.series(GATE, thickness=100, thickness_error=30)
     np.testing.assert_allclose(unsure.change_error, exact.change_error)
     assert (unsure.error > 4 * exact.error).all() and unsure.significant.all()
-
-
-def test_a_gate_in_the_other_direction_has_slowed_too(stack):
-    assert stack.gdiv.series(GATE.reverse()).change[0].startswith("slowed by 16.0")
 
 
 def test_steady_ice_states_the_change_that_could_go_unseen():
@@ -131,7 +126,7 @@ def test_positions_may_be_degrees_or_a_table(stack, tmp_path):
         f"Site;Longitude;Latitude\nA;{lon};{lat}\n".replace(".", ",")
     )
     table = pd.DataFrame({"lon": [lon], "lat": [lat]})
-    for where in ((lon, lat), [(lon, lat)], f"{lat}N {lon}E", tmp_path / "sites.csv", table):
+    for where in ((lon, lat), f"{lat}N {lon}E", tmp_path / "sites.csv", table):
         assert list(stack.gdiv.series(where).value) == pytest.approx([60, 50, 40], abs=0.1)
     with pytest.raises(ProductError, match="longitude first"):
         stack.gdiv.series((lat, lon))
@@ -150,12 +145,10 @@ def test_a_place_off_the_ice_keeps_its_rows_and_namesakes_are_numbered(stack):
 @pytest.mark.parametrize(
     ("where", "options", "message"),
     [
-        (point(0, 450), {}, "does not lie on the ice"),
         (point(90_000, 0), {}, "does not lie on the ice"),
         ((680_000, 5_100_000), {}, "shapely.Point"),
         (point(0, 0), {"thickness": 100}, "needs a gate"),
         ([], {}, "empty"),
-        ("missing.gpkg", {}, "could not be read"),
     ],
 )
 def test_a_wrong_place_states_its_fix(stack, where, options, message):

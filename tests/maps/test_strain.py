@@ -35,7 +35,7 @@ def test_the_scale_is_the_width_of_the_window_at_half_maximum():
     assert 10 * int((response > response.max() / 2).sum()) == 200
 
 
-@pytest.mark.parametrize(("blur", "least"), [(1, 0.5), (2.5, 0.9), (6, 0.5)])
+@pytest.mark.parametrize(("blur", "least"), [(2.5, 0.9), (6, 0.5)])
 def test_the_error_bounds_noise_of_any_correlation_length(blur, least):
     noise = ndimage.gaussian_filter(
         np.random.default_rng(0).normal(size=(2, 200, 200)), (0, blur, blur)

@@ -1,15 +1,48 @@
-"""Summary of the velocity of one pair."""
+"""Flags of pixels, and the numbers that a summary states."""
 
 import numpy as np
 import pytest
 import xarray as xr
+from known_flow import make_channel
 
-from gdiv.maps.flags import FLAGS
-from gdiv.maps.summaries import format_summary, stable_ground_velocity, summarise_pair
+from gdiv.maps.field import Field
+from gdiv.maps.flags import (
+    DOUBTS,
+    FLAGS,
+    flag_pixels,
+    share_flagged,
+)
+from gdiv.maps.geotiffs import without_doubts
+from gdiv.maps.headline import find_headline
+from gdiv.maps.rounding import format_area, format_value
+from gdiv.maps.summaries import format_summary, summarise_pair
 from gdiv.scenes.grid import with_crs
 
 AXES = ("y", "x")
 GRID = {"y": 5e6 - 100.0 * np.arange(40), "x": 5e5 + 100.0 * np.arange(40)}
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "flag"),
+    [
+        ("v_error", 49.0, 0),
+        ("v_error", 51.0, FLAGS["uncertain"]),  # two standard errors are above 100 m/yr
+        ("count", 2.0, FLAGS["few_pairs"]),
+        ("vx", np.nan, FLAGS["no_vector"]),
+    ],
+)
+def test_each_fault_of_a_pixel_has_its_flag(name, value, flag):
+    values = {"vx": 30, "v_error": 2, "count": 4, name: value}
+    velocity = xr.Dataset({key: ("x", [float(number)]) for key, number in values.items()})
+    ice = xr.DataArray([True], dims="x")
+    assert flag_pixels(velocity, ice, uphill=~ice).item() == flag
+    assert flag_pixels(velocity, ice, uphill=ice).item() == flag + FLAGS["against_slope"]
+
+
+def test_stored_flags_keep_their_bits():
+    names = "no_vector few_pairs pairs_disagree uncertain outside_outline against_slope large_error"
+    names += " unregistered other_orbit stationary filled"
+    assert [FLAGS[name] for name in names.split()] == [2**bit for bit in range(11)]
 
 
 @pytest.fixture
@@ -45,15 +78,11 @@ def test_ice_and_stable_ground_are_summarised(pair, velocity):
     assert (summary["median_speed"], summary["median_error"]) == (30, 4)
     assert (summary["gcos_goal"], summary["stable_bias"]) == (1, 1)
     assert summary["trusted_ice"]["speed"] == pytest.approx(30)
+    enlarged = pair.assign(map_scale=2 * pair.map_scale)  # a pixel is then 50 m on the ground
+    assert summarise_pair(enlarged, velocity)["pixel_speed"] == pytest.approx(50, rel=0.01)
     text = format_summary(summary)
     assert "ice with a velocity: 50 %" in text and "25 % filled" in text
     assert "moves at 30.0 ± " in text and "108 for both images" in text
-
-
-def test_a_pair_of_hours_states_its_times(pair, velocity):
-    hourly = velocity.assign_attrs(date_start="2023-08-01T08:00:00", date_end="2023-08-01T20:00:00")
-    text = format_summary(summarise_pair(pair, hourly))
-    assert text.startswith("2023-08-01 08:00 to 2023-08-01 20:00, 12 hours")
 
 
 def test_a_pair_without_a_result_states_no_mean_speed(pair, velocity):
@@ -61,18 +90,19 @@ def test_a_pair_without_a_result_states_no_mean_speed(pair, velocity):
     assert text.startswith("no result: no motion") and "moves at" not in text
 
 
-def test_the_speed_of_a_pixel_is_that_on_the_ground(pair, velocity):
-    """A pixel of 100 m on a map that is twice as large as the ground is 50 m wide."""
-    enlarged = pair.assign(map_scale=2 * pair.map_scale)
-    full, half = (summarise_pair(each, velocity)["pixel_speed"] for each in (pair, enlarged))
-    assert full == pytest.approx(100, rel=0.01) and half == full / 2
+def test_digits_follow_the_error():
+    stated = [(120.4, 12), (26.84, 1.8), (0.6123, 0.04), (0.0512, 0.003), (0.032,), (0,), (26.84,)]
+    texts = ["120 ± 12", "26.8 ± 1.8", "0.61 ± 0.04", "0.051 ± 0.003", "0.032", "0.0", "26.8"]
+    assert [format_value(*each) for each in stated] == texts
+    assert [format_area(each) for each in (15.83, 0.0032)] == ["15.8 km²", "0.32 ha"]
 
 
-def test_stable_ground_gives_bias_and_spread():
-    noise = np.random.default_rng(1).normal(size=(2, 80, 80))
-    velocity = xr.Dataset({"vx": (AXES, 3 + noise[0]), "vy": (AXES, 4 + noise[1])})
-    everywhere = np.ones((80, 80), bool)
-    ground = stable_ground_velocity(velocity, everywhere)
-    assert ground["bias"] == pytest.approx(5, abs=0.1)
-    assert ground["nmad"] == pytest.approx(1, abs=0.05)
-    assert np.isnan(list(stable_ground_velocity(velocity, ~everywhere).values())).all()
+@pytest.mark.parametrize("doubt", DOUBTS)
+def test_every_doubt_counts_in_the_mean_and_in_a_geotiff(doubt):
+    channel = make_channel()
+    channel.vx[:, :100] = 0
+    channel["flags"][:, :100] |= FLAGS[doubt]
+    headline = find_headline(Field(channel))
+    assert headline.speed == pytest.approx(40, abs=0.1)
+    assert headline.share == share_flagged(channel)[doubt] == 0.5
+    assert without_doubts(channel).vx[50, [0, 100]].isnull().values.tolist() == [True, False]

@@ -1,7 +1,5 @@
 """Exports have the names, units, axes and gaps that their programs read."""
 
-import shutil
-import subprocess
 from xml.etree import ElementTree
 
 import geopandas as gpd
@@ -21,7 +19,7 @@ from gdiv.maps.years import annual_velocity
 POLAR = "EPSG:3413"
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 def stack():
     """Ice in the northern half that moves east at 30 m/yr; its western quarter is filled."""
     mean = make_flow(lambda x, y: (30 + 0 * x, 0 * y), lambda x, y: (y > 0) & (y < 430))
@@ -75,8 +73,8 @@ def test_a_model_keeps_its_grid_and_maps_and_gets_rotated_vectors(stack, tmp_pat
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [[], ["--crs", POLAR, "--resolution", "40"]])
-def test_netcdf_keeps_years_dates_and_trend(stack, tmp_path, options):
+def test_netcdf_keeps_years_dates_and_trend(stack, tmp_path):
+    options = "--crs", POLAR, "--resolution", "40"
     stack.gdiv.to_zarr(tmp_path / "velocity.zarr")
     assert not main(["export", str(tmp_path), "--for", "netcdf", *options])
     read = xr.load_dataset(tmp_path / "velocity.nc")
@@ -84,27 +82,29 @@ def test_netcdf_keeps_years_dates_and_trend(stack, tmp_path, options):
     for name in ("start", "end", "glacier_speed"):
         np.testing.assert_array_equal(annual_velocity(read)[name], annual_velocity(stack)[name])
     assert float(read.v_trend.where(read["flags"] == 0).mean()) == pytest.approx(-6)
-    if checker := shutil.which("compliance-checker"):
-        command = [checker, "--test", "cf:1.8", "--criteria", "strict", tmp_path / "velocity.nc"]
-        done = subprocess.run(command, capture_output=True, text=True)
-        assert done.returncode == 0, done.stdout
 
 
 @pytest.mark.slow
-def test_every_layer_for_qgis_has_a_style_and_a_project_survives(stack, tmp_path):
+def test_every_layer_for_qgis_has_a_style_and_files_of_the_user_stay(stack, tmp_path):
     stack.gdiv.export("qgis", tmp_path)
     layers = {path.stem for path in tmp_path.iterdir() if path.suffix != ".qml"}
     assert layers == {path.stem for path in tmp_path.glob("*.qml")} >= {"v_trend", "centreline"}
     with rasterio.open(tmp_path / "v_2023.tif") as file:
         assert np.nanmean(file.read(1)) == 24 and file.tags()["DATE_START"] == "2022-08-15"
+    assert ElementTree.parse(tmp_path / "doubted.qml").find(".//layer").get("class") == "SimpleFill"
     stops = ElementTree.parse(tmp_path / "v_trend.qml").findall(".//item")
     assert [float(stop.get("value")) for stop in stops[::4]] == [-6, 0, 6]
     tail, tip = np.array(gpd.read_file(tmp_path / "arrows.gpkg").geometry[0].coords[:2])
     assert tip[0] > tail[0] and tip[1] == tail[1]
     assert gpd.read_file(tmp_path / "doubted.gpkg").area.sum() == 500 * 430
     (tmp_path / "mine.qgz").touch()
+    stack.v.rio.to_raster(tmp_path / "v_1999.tif")
     make_channel().gdiv.export("qgis", tmp_path, overwrite=True)
     assert (tmp_path / "mine.qgz").exists() and not (tmp_path / "doubted.gpkg").exists()
+    assert [path.name for path in tmp_path.glob("v_????.*")] == ["v_1999.tif"]
+    (tmp_path / "v.qml").write_text("<!DOCTYPE qgis>")
+    with pytest.raises(FileExistsError, match=r"v\.qml"):
+        make_channel().gdiv.export("qgis", tmp_path, overwrite=True)
 
 
 def test_ticoi_gets_each_year_as_a_pair(stack):

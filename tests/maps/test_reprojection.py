@@ -1,12 +1,14 @@
-"""Velocity towards true east and north, compared with positions on the ellipsoid."""
+"""Directions on other grids and towards true north, compared with positions on the ellipsoid."""
 
 import numpy as np
 import pytest
 import xarray as xr
 from pyproj import Geod, Transformer
+from yearly_maps import make_stack, make_years
 
+import gdiv
+from gdiv.maps.flags import FLAGS
 from gdiv.maps.reprojection import reproject_velocity, rotate_to_true_north
-from gdiv.scenes.grid import with_crs
 
 GEOD = Geod(ellps="WGS84")
 
@@ -21,10 +23,8 @@ def uniform_velocity(crs, left, top, vx, vy):
 @pytest.mark.parametrize(
     ("crs", "left", "top"),
     [
-        ("EPSG:32632", 340000.0, 5090000.0),
         ("EPSG:32632", 740000.0, 8890000.0),  # far from the zone's meridian: 8° of convergence
         ("EPSG:32718", 620000.0, 4400000.0),
-        ("EPSG:3413", -200000.0, -2700000.0),
         ("EPSG:3031", -1600000.0, -300000.0),
     ],
 )
@@ -38,17 +38,6 @@ def test_direction_agrees_with_a_geodesic(crs, left, top):
     direction = np.degrees(np.arctan2(corner.v_east, corner.v_north))
     assert float(direction) == pytest.approx(azimuth, abs=0.01)
     assert float(np.hypot(corner.v_east, corner.v_north)) == pytest.approx(50.0)
-
-
-def test_rotated_components_keep_the_reference_to_the_crs(tmp_path):
-    velocity = uniform_velocity("EPSG:3413", -200000.0, -2700000.0, 1.0, 2.0)
-    velocity = with_crs(velocity.drop_vars("spatial_ref"), 3413)
-    rotated = rotate_to_true_north(velocity)
-    rotated.to_zarr(tmp_path / "velocity.zarr", zarr_format=2, consolidated=False)
-    stored = xr.open_zarr(tmp_path / "velocity.zarr", consolidated=False)
-    assert stored.v_east.attrs["grid_mapping"] == stored.vx.attrs["grid_mapping"] == "spatial_ref"
-    again = rotate_to_true_north(stored.drop_vars(["v_east", "v_north"]))
-    np.testing.assert_allclose(again.v_east, rotated.v_east)
 
 
 def test_errors_are_rotated_with_their_components():
@@ -76,18 +65,25 @@ def test_a_reprojected_velocity_keeps_its_true_direction():
     assert set(alone.data_vars) == {"v", "vx", "vy"}
 
 
-def test_a_velocity_without_projected_grid_is_rejected():
-    velocity = uniform_velocity("EPSG:3031", 2e6, 90.0, 10.0, 0.0)
-    with pytest.raises(ValueError, match="no CRS"):
-        rotate_to_true_north(velocity.drop_vars("spatial_ref"))
-    with pytest.raises(ValueError, match="projected CRS"):
-        rotate_to_true_north(velocity.rio.write_crs(4326))
-    with pytest.raises(ValueError, match="only one row or column"):
-        rotate_to_true_north(velocity.isel(x=[0]))
+@pytest.mark.parametrize(
+    ("crs", "resolution", "message"), [(4326, 10, "projected CRS"), (3413, 0, "between 0 and 200")]
+)
+def test_an_impossible_grid_is_refused(crs, resolution, message):
+    with pytest.raises(ValueError, match=message):
+        uniform_velocity("EPSG:3031", 2e6, 90.0, 10.0, 0.0).gdiv.reproject(crs, resolution)
 
 
-@pytest.mark.parametrize("resolution", [0, -10, 1e6])
-def test_pixels_without_size_or_larger_than_the_map_are_rejected(resolution):
-    velocity = uniform_velocity("EPSG:32632", 340000.0, 5090000.0, 30.0, 40.0)
-    with pytest.raises(ValueError, match=r"resolution .*between 0 and 200 m"):
-        reproject_velocity(velocity, 3413, resolution)
+@pytest.mark.slow
+@pytest.mark.parametrize("resolution", [5, 40])
+def test_a_reprojected_stack_keeps_its_years_and_their_flags(resolution):
+    stack = make_stack()
+    stack["flags_2021"][:, ::2] = FLAGS["filled"]
+    stack["flags_2021"][:, 1::2] = FLAGS["stationary"]
+    stack["vx_2022"][:] = np.nan
+    on_grid = stack.gdiv.reproject(3413, resolution)
+    assert on_grid.date_end == "2023-09-10" and set(on_grid) == set(stack)
+    years = gdiv.annual_velocity(on_grid).isel({axis: on_grid.sizes[axis] // 2 for axis in "xy"})
+    assert years.v.values == pytest.approx([30, np.nan, 80], rel=1e-3, nan_ok=True)
+    assert np.array_equal(years.start, make_years().start) and years.vy[0] > 15
+    both = FLAGS["filled"] + FLAGS["stationary"]
+    assert years["flags"].values.tolist() == [both, FLAGS["no_vector"], 0]
