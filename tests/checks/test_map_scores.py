@@ -9,13 +9,13 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv import hold_out, load_catalog, make_false_glacier, score_on_unseen
-from gdiv.checks import swiss_references
 from gdiv.checks.sites import (
     average_residuals,
     compare_with_sites,
     select_sites,
 )
 from gdiv.checks.surveys import standardise_surveys
+from gdiv.checks.swiss_references import DEVELOPMENT_SITES, GROUPS, TEST_SITES
 from gdiv.checks.twin_scores import compare_with_truth, score_intervals
 from gdiv.scenes.grid import study_grid
 
@@ -74,9 +74,9 @@ def test_a_vector_is_read_where_its_path_has_the_middle_of_the_survey(travel, do
 
 
 def test_each_site_of_the_rhone_glacier_is_on_the_tongue_or_on_firn():
-    residuals = pd.Series(2.0, swiss_references.DEVELOPMENT_SITES + swiss_references.TEST_SITES)
+    residuals = pd.Series(2.0, DEVELOPMENT_SITES + TEST_SITES)
     residuals["S01"] = 7
-    groups = swiss_references.GROUPS["rhone"]
+    groups = GROUPS["rhone"]
     scores = average_residuals(residuals, groups)
     assert sorted(groups["tongue"] + groups["firn"]) == sorted(residuals.index)
     assert (scores["tongue"], scores["firn"], scores["test"]) == (2, 3, 2)

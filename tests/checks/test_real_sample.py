@@ -18,14 +18,16 @@ from real_sets import need_set
 
 import gdiv
 from gdiv.base.files import hash_file
-from gdiv.checks import data_sets, originals, swiss_references, swiss_scenes
+from gdiv.checks import data_sets
 from gdiv.checks.originals import read_registry
+from gdiv.checks.swiss_references import read_cells
+from gdiv.checks.swiss_scenes import CROPS, CRS, Crop, write_bands
 from gdiv.command import main
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.item_tables import list_files
 from gdiv.scenes.load import read_numbers
 
-CROP = swiss_scenes.Crop(453000, 5162000, 48, 40)
+CROP = Crop(453000, 5162000, 48, 40)
 PIXELS = np.random.default_rng(0).integers(1000, 6000, (3, 40, 48), np.uint16)
 SCENES = ("ice_20150908.tif", "ice_20160909.tif")
 SURVEY = {"stake": "1505", "glacier": "Rhonegletscher", "dx": 30, "dy": -40, "altitude": 2600}
@@ -74,7 +76,7 @@ def host(serve, tmp_path, monkeypatch):
     (www := tmp_path / "www").mkdir()
     for name in SCENES:
         stretched = PIXELS.repeat(2, 1).repeat(2, 2)
-        swiss_scenes.write_bands(www / name, stretched, "abc", "EPSG:2056", CROP.transform)
+        write_bands(www / name, stretched, "abc", "EPSG:2056", CROP.transform)
     others = [{"stake": "R5"}, {"glacier": "another"}, {"date_to": "2019-09-01"}]
     point = {"coordinates": [8.389, 46.608]}
     features = [{"geometry": point, "properties": SURVEY | each} for each in [{}, *others]]
@@ -82,8 +84,8 @@ def host(serve, tmp_path, monkeypatch):
     files = dict.fromkeys(SCENES, "swiss/rhone") | {"map.html": "gps"}
     rows = [f"{key},{name},1,{hash_file(www / name)}" for name, key in files.items()]
     (www / "list.csv").write_text("\n".join(["set,path,size,sha256", *rows]))
-    monkeypatch.setattr(originals, "REGISTRY", www / "list.csv")
-    monkeypatch.setitem(swiss_scenes.CROPS, "rhone", CROP)
+    monkeypatch.setattr("gdiv.checks.originals.REGISTRY", www / "list.csv")
+    monkeypatch.setitem(CROPS, "rhone", CROP)
     monkeypatch.setenv("GDIV_DATA", str(tmp_path / "own"))
     monkeypatch.chdir(tmp_path)
     return serve(www)
@@ -124,6 +126,7 @@ def test_a_failed_download_leaves_one_error_and_no_partial_file(
     assert {path.name for path in (tmp_path / "cache").rglob("*") if path.is_file()} <= {SCENES[0]}
 
 
+@pytest.mark.slow
 def test_the_scenes_are_kept_without_the_surveys_which_a_repeat_adds(host, tmp_path):
     page = (tmp_path / "www/map.html").rename(tmp_path / "aside")
     with pytest.warns(UserWarning, match="surveys are missing"):
@@ -166,18 +169,18 @@ def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp
     assert study.stakes().name.tolist() == ["S05"]
 
 
+@pytest.mark.slow
 def test_cells_of_the_other_map_lie_wholly_on_the_ice(host, tmp_path):
     axes = {"y": 5162070.0 - 100 * np.arange(6), "x": 452930.0 + 100 * np.arange(7)}
     one = xr.DataArray(np.ones((6, 7)), axes)
     layers = {"millan_vx": 30 * one, "millan_vy": -40 * one, "topo": 2600 * one}
-    xr.Dataset(layers, attrs={"pyproj_srs": swiss_scenes.CRS}).to_netcdf(tmp_path / "grid.nc")
-    cells = swiss_references.read_cells(
-        tmp_path / "grid.nc", data_sets.fetch_stack("rhone") / "outline.geojson"
-    )
+    xr.Dataset(layers, attrs={"pyproj_srs": CRS}).to_netcdf(tmp_path / "grid.nc")
+    cells = read_cells(tmp_path / "grid.nc", data_sets.fetch_stack("rhone") / "outline.geojson")
     assert sorted(set(cells.y)) == [5161670, 5161770, 5161870]
     assert set(zip(cells.vx, cells.vy, strict=True)) == {(30, -40)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("asked", "status"), [(["7", "60"], 0), (["1"] * 6, 1)], ids=["for a while", "for good"]
 )

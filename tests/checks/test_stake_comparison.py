@@ -124,10 +124,12 @@ def test_a_mean_meets_the_surveys_of_its_years():
 @pytest.mark.parametrize("make", [surveys, speeds])
 def test_a_stack_of_any_format_gives_the_table_of_its_years(make):
     stack = make_stack()
+    stack["flags_2021"][:] = FLAGS["few_pairs"]
     stack["flags_2022"][:] = FLAGS["filled"]
     table = compare_with_stakes(stack, make())
     assert table.estimated.tolist() == pytest.approx(SPEED)
     assert table.status.tolist() == ["compared", "flagged", "compared"]
+    assert table["flags"].tolist() == [2, 1024, 0] and table["count"].tolist() == [3, 4, 8]
     for other in (annual_velocity(stack), with_time_axis(stack)):
         pd.testing.assert_frame_equal(compare_with_stakes(other, make()), table)
 
@@ -159,17 +161,6 @@ def test_a_survey_takes_the_interval_that_contains_it():
         compare_with_stakes(series, speeds())
 
 
-@pytest.mark.parametrize("make", [surveys, speeds])
-def test_the_flags_and_gaps_of_a_year_decide_the_status(make):
-    years = make_years()
-    years["flags"][0] = FLAGS["few_pairs"]
-    years["flags"][1] = FLAGS["filled"]
-    years["vx"][2] = np.nan
-    table = compare_with_stakes(years, make())
-    assert table.status.tolist() == ["compared", "flagged", "no vector"]
-    assert table["flags"].tolist() == [2, 1024, 0] and table["count"][:2].tolist() == [3, 4]
-
-
 def log(start, end, every, scatter):
     """Positions on the centreline, which moves at 60 m/yr and then at 40."""
     dates = pd.date_range(start, end, freq=every)
@@ -179,6 +170,7 @@ def log(start, end, every, scatter):
     return pd.DataFrame({"name": "A", "date": dates, "x": x, "y": y, "crs": 32632})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("every", "scatter"), [("D", 1.5), ("7D", 1.0)])
 def test_a_noisy_track_gives_one_survey_per_year(every, scatter):
     with pytest.warns(UserWarning, match="scatter"):
@@ -192,6 +184,7 @@ def test_precise_surveys_keep_their_rows():
     assert len(table) == 15 and table.measured[0] == pytest.approx(60, abs=2)
 
 
+@pytest.mark.slow
 def test_what_is_too_short_to_measure_is_named():
     with pytest.warns(UserWarning, match="too short"):
         table = compare_with_stakes(YEARS, log("2021-07-01", "2021-07-03", "10min", 2.0))

@@ -196,6 +196,7 @@ def test_the_paragraph_has_dates_sensor_bands_resolution_flags_and_ground():
     assert not any(text in html for text in ("By default", "0.52", "does not record", "RAFT"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("files", "bands", "expected"),
     [

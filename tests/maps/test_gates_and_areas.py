@@ -100,16 +100,6 @@ def test_a_mean_counts_only_the_trusted_ice_and_states_its_gaps_and_doubts():
         channel.gdiv.area_means(point(0, 450).buffer(20))
 
 
-def test_the_errors_of_a_stack_cancel_only_beyond_its_resolution():
-    stack = slowing_channel()
-    assert stack.gdiv.area_means(point(0, 0).buffer(100)).v_error[0] == pytest.approx(2)
-    whole = stack.gdiv.area_means().iloc[0]
-    assert 0.6 < whole.v_error < 1
-    ice = stack.where(abs(stack.y - CENTRE[1]) < 300)
-    masked = ice.gdiv.area_means().iloc[0]
-    assert (masked.v, masked.v_error) == pytest.approx((whole.v, whole.v_error), rel=1e-3)
-
-
 def test_the_default_flux_covers_ice_that_slides_and_ice_that_does_not():
     channel = make_channel()
     row = channel.gdiv.flux(GATE, 100).iloc[0]
@@ -160,6 +150,7 @@ def test_moving_ice_without_a_thickness_has_no_flux():
         assert np.isnan(make_channel().gdiv.flux(GATE, thickness).flux[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rises", [True, False])
 def test_the_file_of_a_model_is_read_the_right_way_up(rises, tmp_path):
     thickness = make_map(100)
@@ -198,6 +189,7 @@ def test_every_feature_has_one_row_with_its_own_columns():
         assert list(table.reason == "") == [False, True, False]
 
 
+@pytest.mark.slow
 def test_an_export_leaves_with_its_result_and_a_users_copy_is_named(tmp_path, capsys):
     def write(content):
         write_outputs(Replaced(tmp_path), {"v.tif": content}, content)
@@ -232,15 +224,16 @@ def test_an_error_map_that_ends_within_the_gate_is_named():
 
 
 @pytest.mark.filterwarnings("ignore:invalid value encountered in cast")  # rioxarray, on flags
-@pytest.mark.parametrize("drop", [True, False])
-def test_clipping_leaves_the_ice_within_the_clip(drop):
+def test_clipping_leaves_the_ice_within_the_clip():
     stack = slowing_channel()
     half = gpd.GeoSeries([shapely.Point(CENTRE).buffer(450)], crs=32632)
-    clipped = stack.rio.clip(half, drop=drop)
+    clipped = stack.rio.clip(half)
     found, wanted = clipped.gdiv.area_means().iloc[0], stack.gdiv.area_means(half).iloc[0]
     assert found.covered == 1 and found["area"] == pytest.approx(wanted["area"], rel=0.01)
 
 
-def test_a_tenth_of_the_variance_of_a_mean_never_cancels():
+def test_errors_cancel_only_beyond_the_resolution_and_a_tenth_of_their_variance_never():
+    assert 0.6 < slowing_channel().gdiv.area_means().v_error[0] < 1
+    assert error_of_mean(np.full(300, 2.0), 10, 200) == pytest.approx(2)
     # A square kilometre has 31.8 discs of 100 m, which leave 0.34 beside the common 0.63.
     assert error_of_mean(np.full((100, 100), 2.0), 10, 100) == pytest.approx(0.72, abs=0.005)

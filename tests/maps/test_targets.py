@@ -56,6 +56,7 @@ def test_igm_gets_a_surface_rising_rows_and_nan_for_doubts(stack, tmp_path):
     assert (xr.load_dataset(kept).uvelsurfobs.notnull() == ice).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rows", [1, -1])
 def test_a_model_keeps_its_grid_and_maps_and_gets_rotated_vectors(stack, tmp_path, rows):
     grid = tmp_path / "input.nc"
@@ -136,6 +137,7 @@ def test_a_wrong_request_writes_nothing(stack, tmp_path, monkeypatch, target, op
     assert [path.name for path in tmp_path.iterdir()] == ["input.nc"]
 
 
+@pytest.mark.slow
 def test_the_command_needs_a_product_and_replaces_nothing_unasked(tmp_path, capsys):
     command = ["export", str(tmp_path), "--for", "oggm"]
     assert main(command) == 1 and "name the output folder" in capsys.readouterr().err
@@ -156,6 +158,7 @@ def test_years_stored_without_flags_take_those_of_their_mean(stack, tmp_path):
     np.testing.assert_array_equal(model.gdiv_v.notnull(), stack["flags"] == 0)
 
 
+@pytest.mark.slow
 def test_a_new_surface_for_igm_replaces_the_observed_one_and_names_a_bed_that_differs(
     stack, tmp_path
 ):

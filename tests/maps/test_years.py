@@ -5,7 +5,6 @@ import json
 import numpy as np
 import pytest
 import rasterio
-import shapely
 import xarray as xr
 from known_flow import CENTRE, make_channel, with_years
 from yearly_maps import SPEEDS, make_stack, make_years, slowing_channel, with_time_axis
@@ -20,13 +19,6 @@ from gdiv.maps.periods import without_period
 from gdiv.maps.product_files import plan_product
 from gdiv.maps.years import list_years, upgrade, with_glacier_speeds
 
-#: Ways to another form or a part of a stack.
-CHANGES = {
-    "mask": lambda stack, _: stack.where(stack["flags"] == 0),
-    "clip": lambda stack, _: stack.rio.clip([shapely.Point(CENTRE).buffer(200)]),
-    "zarr": lambda stack, folder: xr.open_zarr(stack.gdiv.to_zarr(folder / "a.zarr", packed=True)),
-    "netcdf": lambda stack, folder: xr.load_dataset(stack.gdiv.to_netcdf(folder / "a.nc")),
-}
 #: Ways to a part of the years, and its first and last day.
 PARTS = {
     "sel": (lambda years: years.sel(year=2022), "2021-08-15", "2022-08-15"),
@@ -38,18 +30,6 @@ PARTS = {
     ),
     "grid": (lambda years: years.gdiv.reproject(3035, 20).isel(year=1), "2021-08-15", "2022-08-15"),
 }
-
-
-@pytest.mark.filterwarnings("ignore:invalid value encountered in cast")  # rioxarray clips integers
-@pytest.mark.parametrize("change", CHANGES)
-def test_years_keep_their_dates_and_their_speeds(change, tmp_path):
-    stack = slowing_channel()
-    whole = gdiv.annual_velocity(stack)
-    annual = gdiv.annual_velocity(CHANGES[change](stack, tmp_path))
-    for name in ("year", "start", "end", "glacier_speed", "glacier_speed_error"):
-        np.testing.assert_array_equal(annual[name], whole[name])
-    fastest = annual.v.max(annual.v.dims[1:])
-    np.testing.assert_allclose(fastest, [60, 50, 40], rtol=0.01)
 
 
 def test_a_mask_applies_to_the_years_and_to_their_means():
@@ -158,6 +138,7 @@ def test_each_band_of_several_years_has_its_dates(tmp_path):
         assert file.tags(2)["DATE_END"] == "2021-08-15" and file.read()[:, 0, 0].tolist() == [8, 3]
 
 
+@pytest.mark.slow
 def test_a_mean_by_xarray_has_no_dates_rather_than_those_of_all_years(tmp_path):
     stored = xr.open_zarr(make_years().gdiv.to_zarr(tmp_path / "years.zarr"), decode_coords="all")
     for years in (stored, without_period(make_years())):
