@@ -29,7 +29,7 @@ def uniform_velocity(crs, left, top, vx, vy):
     ],
 )
 def test_direction_agrees_with_a_geodesic(crs, left, top):
-    rotated = rotate_to_true_north(uniform_velocity(crs, left, top, 30.0, 40.0))
+    rotated = uniform_velocity(crs, left, top, 30.0, 40.0).gdiv.to_true_north()
     to_degrees = Transformer.from_crs(crs, 4326, always_xy=True)
     start = to_degrees.transform(left, top)
     end = to_degrees.transform(left + 30.0, top + 40.0)
