@@ -5,7 +5,6 @@ fields, and the offset of processing baseline 04.00.
 """
 
 import json
-from datetime import datetime
 from pathlib import Path
 
 import numpy as np
@@ -71,7 +70,7 @@ def contains_offset(item):
     return has_offset(item) and not item["properties"]["earthsearch:boa_offset_applied"]
 
 
-def rewrite(source, target, change, resolution=None, nodata=0):
+def rewrite(source, target, change, resolution=None):
     """Write a COG of `change(numbers)`, at `resolution` if given."""
     with rasterio.open(source) as file:
         step = 1 if resolution is None else round(resolution / file.res[0])
@@ -82,16 +81,11 @@ def rewrite(source, target, change, resolution=None, nodata=0):
         edge = rasterio.windows.Window(0, 0, shape[1] * step, shape[0] * step)
         numbers = change(file.read(1, window=edge, out_shape=shape, resampling=averaged))
         transform = file.transform * file.transform.scale(step)
-        profile = dict(
-            dtype=numbers.dtype,
-            count=1,
-            height=shape[0],
-            width=shape[1],
-            nodata=nodata,
-            crs=file.crs,
-        )
+        profile = file.meta | {"dtype": numbers.dtype, "height": shape[0], "width": shape[1]}
     target.parent.mkdir(parents=True, exist_ok=True)
-    with rasterio.open(target, "w", transform=transform, **profile, **COG) as file:
+    with rasterio.open(
+        target, "w", **profile | COG | {"transform": transform, "nodata": 0}
+    ) as file:
         file.write(numbers, 1)
     return {"proj:shape": list(shape), "proj:transform": list(transform)[:6]}
 
@@ -137,9 +131,7 @@ def planetary_computer(item, twin, folder):
     tile = old["grid:code"].removeprefix("MGRS-")
     properties = {
         "datetime": old["datetime"],
-        "platform": old["platform"]
-        .replace("sentinel-2a", "Sentinel-2A")
-        .replace("sentinel-2b", "Sentinel-2B"),
+        "platform": old["platform"].title(),
         "constellation": "Sentinel 2",
         "instruments": ["msi"],
         "eo:cloud_cover": old["eo:cloud_cover"],
@@ -173,13 +165,7 @@ def landsat(item, twin, folder):
         "grid:code": f"WRS2-{orbit:03d}028",
     }
     added = 1000 if contains_offset(item) else 0
-    band = {
-        "nodata": 0,
-        "data_type": "uint16",
-        "spatial_resolution": 30,
-        "scale": 2.75e-05,
-        "offset": -0.2,
-    }
+    band = {"nodata": 0, "data_type": "uint16", "scale": 2.75e-05, "offset": -0.2}
 
     def numbers(values):
         reflectance = (values.astype(float) - added) * 1e-4
@@ -216,45 +202,9 @@ def landsat(item, twin, folder):
     }
 
 
-def hls(item, twin, folder):
-    """Scenes of Sentinel-2 at 30 m: signed numbers, void -9999, bits of Fmask, no orbit."""
-    old = item["properties"]
-    shown = ("datetime", "eo:cloud_cover", "proj:epsg")
-    tile = old["grid:code"].removeprefix("MGRS-")
-    moment = datetime.fromisoformat(old["datetime"].replace("Z", "+00:00"))
-    added = 1000 if contains_offset(item) else 0
-
-    def numbers(values):
-        return np.where(values > 0, values.astype(int) - added, -9999).astype(np.int16)
-
-    def bits(classes):
-        flags = np.isin(classes, (8, 9, 10)) << 1 | (classes == 3) << 3 | (classes == 11) << 4
-        return np.where(classes == 0, 255, flags).astype(np.uint8)
-
-    assets = {}
-    for name, title, change, void in (
-        ("nir", "B8A", numbers, -9999),
-        ("scl", "Fmask", bits, 255),
-        ("red", "B04", numbers, -9999),
-    ):
-        if name in item["assets"]:
-            href = f"./{item['id']}/{title}.tif"
-            path = twin / item["assets"][name]["file"]
-            fields = rewrite(path, folder / href, change, 30, void)
-            assets[title] = fields | {"href": href, "roles": ["data"]}
-    suffix = "" if not item["id"].endswith("_1_L2A") else ".again"
-    return item | {
-        "id": f"HLS.S30.T{tile}.{moment:%Y%jT%H%M%S}.v2.0{suffix}",
-        "collection": "hls2-s30",
-        "properties": {key: old[key] for key in shown} | {"platform": "sentinel-2a"},
-        "assets": assets,
-    }
-
-
 MAKERS = {
     "earth-search": earth_search,
     "earth-search-c1": collection_1,
     "planetary-computer": planetary_computer,
     "landsat": landsat,
-    "hls": hls,
 }

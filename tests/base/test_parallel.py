@@ -61,6 +61,7 @@ def test_processes_share_the_cores(processes, threads):
         assert set(share_cores(processes).values()) == {threads}
 
 
+@pytest.mark.slow
 def test_the_flow_of_a_task_does_not_depend_on_the_threads_of_pytorch():
     torch.manual_seed(0)
     network = Raft()

@@ -70,6 +70,7 @@ def test_a_failed_request_ends_the_run(fault, scheme, spares_headers, server):
     assert "127.0.0.1" not in str(error.value)
 
 
+@pytest.mark.slow
 @EVERY_WAY
 @pytest.mark.parametrize("fault", ["truncated", "corrupt"])
 def test_a_file_that_always_arrives_damaged_is_damaged(fault, scheme, spares_headers, server):
@@ -95,6 +96,7 @@ def test_a_file_that_ends_before_the_wanted_block_is_damaged(server):
         request(server, grid=GRID[260:, 260:])
 
 
+@pytest.mark.slow
 @EVERY_WAY
 @pytest.mark.parametrize("fault", [503, "truncated", "corrupt"])
 def test_a_passing_fault_changes_no_pixel(fault, scheme, spares_headers, server):

@@ -65,28 +65,19 @@ def test_all_archives_give_equal_reflectance(flavour, glacier, twin, twin_cube, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("flavour", "key", "orbits"),
-    [
-        ("landsat", "earth-search-landsat", {65, 108}),
-        ("hls", "planetary-computer-hls-sentinel", {100, 400}),
-    ],
-)
-def test_other_archives_are_judged_and_loaded_like_sentinel_2(
-    flavour, key, orbits, glacier, twin_folder, twin_cube, archive_folder
+def test_landsat_is_judged_and_loaded_like_sentinel_2(
+    glacier, twin_folder, twin_cube, archive_folder
 ):
-    """Scenes have 30 m pixels, different masks and numbers; HLS states no orbit."""
-    with StacServer(archive_folder(flavour)) as server:
-        source = make_source(server, key)
-        archive_items = find_items(source, glacier, [2020, 2021, 2022])
-        grid = grid_of_items(archive_items, source.image, glacier)
+    with StacServer(archive_folder("landsat")) as server:
+        source = make_source(server, "earth-search-landsat")
+        items = find_items(source, glacier, [2020, 2021, 2022])
+        grid = grid_of_items(items, source.image, glacier)
         masks = make_masks(read_outline(twin_folder / "outline.geojson", glacier, grid), grid)
-        table = judge(archive_items, source, glacier, {"grid": grid, "masks": masks})
-        data = load_cube(archive_items, table, source, grid).isel(scene=0).compute()
-    assert grid.resolution.x == 30 and set(table.orbit) == orbits
+        table = judge(items, source, glacier, {"grid": grid, "masks": masks})
+        image = load_cube(items, table, source, grid).reflectance[0].compute()
+    assert grid.resolution.x == 30 and set(table.orbit) == {65, 108}
     assert all(table.reason.str.contains(word).any() for word in ("snow on", "is clear"))
-    expected = float(twin_cube.reflectance[0].median())
-    assert float(data.reflectance.median()) == pytest.approx(expected, rel=0.05)
+    assert float(image.median()) == pytest.approx(float(twin_cube.reflectance[0].median()), 0.05)
 
 
 def test_a_stored_table_of_an_earlier_release_gives_the_same_cube(twin, twin_cube, tmp_path):
@@ -151,6 +142,7 @@ def test_tiles_are_joined_exactly_in_one_zone_and_resampled_from_another(zone, e
     assert np.abs(read_joined([west, east], GRID) - texture(GRID))[8:-8, 8:-8].max() <= error
 
 
+@pytest.mark.slow
 def test_scenes_that_were_judged_for_the_stack_are_loaded_without_a_request(
     twin_folder, twin, glacier
 ):

@@ -37,13 +37,14 @@ FURTHER = {
 }
 
 
-@pytest.mark.parametrize("layer", FURTHER)
-def test_a_named_band_leaves_further_layers_out(layer, tmp_path):
+def test_a_named_band_leaves_further_layers_out(tmp_path):
     for day in DAYS:
         write(tmp_path / f"{day}_bands.tif", [OTHER, IMAGE], names=["B4", "B8"])
-        FURTHER[layer](tmp_path / f"{day}_a.tif")
+        for number, write_layer in enumerate(FURTHER.values()):
+            write_layer(tmp_path / f"{day}_layer{number}.tif")
     assert_shows(open_folder(tmp_path), IMAGE, OTHER)
-    FURTHER[layer](tmp_path / "undated.tif")
+    for number, write_layer in enumerate(FURTHER.values()):
+        write_layer(tmp_path / f"undated{number}.tif")
     assert_shows(open_folder(tmp_path, bands=["red", "B8"]), OTHER, IMAGE)
 
 
@@ -77,6 +78,7 @@ def test_a_date_without_the_band_is_named_and_left_out(tmp_path):
         open_folder(tmp_path, bands="B8,swir")
 
 
+@pytest.mark.slow
 def test_variables_of_netcdf_are_chosen_by_name(tmp_path):
     scenes = cube().copy(data=np.int16([IMAGE, IMAGE]))
     scenes.to_dataset(name="vv").assign(vh=scenes // 2).to_netcdf(tmp_path / "radar.nc")
@@ -122,6 +124,7 @@ def test_coastsat_is_not_matched_in_the_shortwave_infrared(tmp_path):
     assert describe(tmp_path).id.item().startswith("ms/")
 
 
+@pytest.mark.slow
 def test_dated_bands_of_earth_engine_are_scenes_with_their_bands_and_masks(tmp_path):
     classes = np.where(np.arange(96) < 20, 9, 11 + 0 * IMAGE).astype("u2")
     names = [

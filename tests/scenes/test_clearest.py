@@ -107,6 +107,7 @@ def make_stack():
     return stack.astype(np.float32)
 
 
+@pytest.mark.slow
 def test_each_kind_of_loss_is_found_and_named():
     *clear, snow, cloud, shadow, gap = judge_appearance(1e4 * make_stack(), range(9)).itertuples()
     assert min(scene.clear for scene in clear) > 0.97

@@ -6,7 +6,7 @@ from two_layers import DATES, make_cube
 
 from gdiv.scenes.copies import find_copies
 
-CUBE = make_cube(masked=False)
+CUBE, STILL = make_cube(masked=False), make_cube(0, masked=False)
 ICE, STABLE = CUBE.glacier.values, CUBE.stable.values
 YEARS = np.asarray((DATES - DATES[0]).days) / 365.25
 CLOUD = np.zeros_like(ICE)
@@ -78,7 +78,6 @@ def test_the_first_of_two_equal_scenes_of_one_day_stays():
     assert losers(hidden(images, np.array([0, 0.1, 0.101, 0.2]))) == [2]
 
 
-@pytest.mark.parametrize("speed", [0, 40])
 @pytest.mark.parametrize(
     "convert",
     [
@@ -90,8 +89,9 @@ def test_the_first_of_two_equal_scenes_of_one_day_stays():
     ],
     ids=[*TYPES, "few levels", "three levels", "saturated", "flat area"],
 )
-def test_chance_and_saturation_are_no_copies(convert, speed):
-    assert not hidden(convert(make_cube(speed, masked=False).reflectance.values)).any()
+def test_chance_and_saturation_are_no_copies(convert):
+    for cube in (CUBE, STILL):
+        assert not hidden(convert(cube.reflectance.values)).any()
 
 
 @pytest.mark.parametrize("has_ground", [True, False])

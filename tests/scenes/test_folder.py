@@ -85,6 +85,7 @@ def test_all_faults_are_listed_at_once_and_nothing_is_written(tmp_path, capsys):
         describe(tmp_path / "absent")
 
 
+@pytest.mark.slow
 def test_planet_masks_hide_clouds_but_not_snow(tmp_path):
     mask = np.zeros((8, *GRID.shape), np.uint8)
     mask[0, :30], mask[1, 30:60], mask[5, 60:] = 1, 1, 1  # clear, snow, cloud
@@ -98,6 +99,7 @@ def test_planet_masks_hide_clouds_but_not_snow(tmp_path):
     assert "drops the scenes without a cloud mask" in format_files(describe(tmp_path))
 
 
+@pytest.mark.slow
 def test_each_day_of_appeears_has_its_own_mask(tmp_path):
     for day, cloud in (("2020216", 0), ("2021220", 2)):
         write(tmp_path / f"HLSL30.020_B05_doy{day}_aid0001.tif")

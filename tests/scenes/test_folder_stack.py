@@ -1,6 +1,7 @@
 """``gdiv stack`` and `gdiv.open_stack`: folders as people have them, and real ice."""
 
 import json
+import shutil
 
 import geopandas as gpd
 import numpy as np
@@ -9,7 +10,7 @@ import rasterio.shutil
 import rioxarray
 import shapely
 import xarray as xr
-from moving_scenes import DAYS, GRID, ICE, LEFT, TOP, write
+from moving_scenes import DAYS, GRID, ICE, LEFT, TOP, describe, write
 from real_sets import need_set
 from two_layers import MIDDLE, make_cube
 
@@ -19,10 +20,14 @@ from gdiv.command import main
 
 
 @pytest.fixture
-def folder(tmp_path):
+def folder(original, tmp_path):
+    return shutil.copytree(original, tmp_path / "scenes")
+
+
+@pytest.fixture(scope="module")
+def original(tmp_path_factory):
     """Scenes of two bands, their orbits and their outline."""
-    cube, folder = make_cube(masked=False), tmp_path / "scenes"
-    folder.mkdir()
+    cube, folder = make_cube(masked=False), tmp_path_factory.mktemp("original")
     rows = ["file,orbit"]
     for image in cube.reflectance:
         name = f"scene_{image.time.dt.strftime('%Y%m%d').item()}.tif"
@@ -186,11 +191,11 @@ def test_orbits_and_baselines_come_from_the_items_beside_the_scenes(folder):
         for path in folder.glob("*.tif")
     ]
     (folder / "items.json").write_text(json.dumps({"features": items}), encoding="utf-8")
-    cube = gdiv.open_stack(folder)
-    assert (cube.orbit == 22).all() and (cube.baseline == 5.09).all()
+    scenes = describe(folder)
+    assert (scenes.orbit == 22).all() and (scenes.baseline == 5.09).all()
     (folder / "items.json").write_text("[", encoding="utf-8")
     with pytest.warns(UserWarning, match="gdiv items"):
-        assert gdiv.open_stack(folder).baseline.isnull().all()
+        assert describe(folder).baseline.isnull().all()
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from pyproj import Geod, Transformer
 from gdiv.base.errors import InputError
 from gdiv.scenes.grid import (
     choose_projection,
+    lazy_if_large,
     map_scale,
     meridian_convergence,
     study_grid,
@@ -119,3 +120,10 @@ def test_zones_are_those_of_the_scenes_at_180_degrees_and_in_norway():
 )
 def test_differences_from_a_grid_are_described(stored, difference):
     assert describe_difference(stored, grid(32632, 10, 0, 3e5, 0, -10, 5e6)) == difference
+
+
+def test_the_layers_of_a_large_grid_are_lazy_and_have_no_seams(monkeypatch):
+    polar = GeoBox((513, 600), Affine(100, 0, 0, 0, -100, -3e6), 3413)
+    monkeypatch.setattr("gdiv.scenes.grid.EAGER_PIXELS", 1000)
+    lazy = lazy_if_large(map_scale, polar)
+    assert lazy.numblocks == (2, 2) and np.allclose(lazy, map_scale(polar), rtol=1e-6)

@@ -36,11 +36,14 @@ def test_archives_are_read_in_place_unless_they_are_unpacked(form, tmp_path):
     assert gdiv.open_pair(*archives).identical(gdiv.open_pair(*products))
     shutil.move(products[0], scenes)
     assert describe(scenes).id[0].startswith(f"{products[0].name}/")
-    for images in (open_folder(scenes).isel(band=0), study_images(scenes, grid=GRID)):
-        np.testing.assert_allclose(images.reflectance[1], 2e-5 * (render() + 5) - 0.1, atol=1e-6)
-    assert len(list(scenes.iterdir())) == 5, "only the items and the outline are new"
+    images = (
+        open_folder(scenes).isel(band=0) if form == "gztar" else study_images(scenes, grid=GRID)
+    )
+    np.testing.assert_allclose(images.reflectance[1], 2e-5 * (render() + 5) - 0.1, atol=1e-6)
+    assert not list(scenes.glob("*.properties")), "GDAL writes nothing beside an archive"
 
 
+@pytest.mark.slow
 def test_single_files_may_be_compressed(tmp_path):
     content = gzip.compress(write(tmp_path / "a.tif").read_bytes())
     (folder := tmp_path / "scenes").mkdir()

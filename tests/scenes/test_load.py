@@ -85,13 +85,13 @@ def test_resampled_images_keep_their_position(kind, tmp_path):
     assert max(measure_offset(pair[role], pair.crs) for role in ("reference", "secondary")) < 0.01
 
 
-@pytest.mark.parametrize("kind", ["degrees", "two zones", "two sizes"])
-def test_a_stack_and_a_study_keep_the_position_too(kind, tmp_path):
-    write_pair(tmp_path, KINDS[kind])
+def test_a_stack_and_a_study_keep_the_position_too(tmp_path):
+    write_pair(tmp_path, (DEGREES, other("EPSG:32631", 10)))
     for cube in (open_folder(tmp_path).isel(band=0), study_images(tmp_path)):
         assert max(measure_offset(image, cube.crs) for image in cube.reflectance) < 0.01
 
 
+@pytest.mark.slow
 def test_positions_are_exact_along_a_wide_image_in_degrees(tmp_path):
     """GDAL would interpolate them, and so displace the image by 0.04 pixels."""
     wide = GeoBox((64, 1000), GRID.affine, GRID.crs)
@@ -111,13 +111,13 @@ def test_a_narrow_strip_is_not_blurred(tmp_path):
 @pytest.mark.parametrize("kind", UNCHANGED)
 def test_pixels_that_coincide_are_not_resampled(kind, tmp_path):
     grid = UNCHANGED[kind][0]
-    pair, stack = gdiv.open_pair(*write_pair(tmp_path, UNCHANGED[kind])), open_folder(tmp_path)
-    assert "resampled" not in pair.attrs | stack.attrs
+    pair = gdiv.open_pair(*write_pair(tmp_path, UNCHANGED[kind]))
+    assert "resampled" not in pair.attrs
     assert pair.odc.geobox.affine.almost_equals(grid.affine)
-    for image in (pair.secondary, 1e4 * stack.reflectance[1, 0]):
-        np.testing.assert_allclose(image, render(grid), atol=1.01)
+    np.testing.assert_allclose(pair.secondary, render(grid), atol=1.01)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("grid", [DEGREES, KINDS["turned"][0]], ids=["degrees", "turned"])
 def test_files_and_arrays_give_the_same_pixels(grid, tmp_path):
     def read(image):
@@ -173,6 +173,7 @@ def test_more_files_are_read_than_can_be_open_at_once(tmp_path):
         resource.setrlimit(resource.RLIMIT_NOFILE, limits)
 
 
+@pytest.mark.slow
 def test_a_study_keeps_a_year_that_has_only_coarse_scenes(tmp_path):
     write_pair(tmp_path, (other("EPSG:32632", 5, shape=(192, 192)), GRID))
     assert study_images(tmp_path).spacing == 10

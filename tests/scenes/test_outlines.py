@@ -104,6 +104,7 @@ def circle(count, grid):
     return gpd.GeoSeries([shapely.Polygon(ring + grid.extent.centroid.coords[0])], crs=32632)
 
 
+@pytest.mark.slow
 def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin, monkeypatch):
     grid = twin["grid"]
     traced = circle(100_000, grid)
@@ -204,6 +205,7 @@ def test_pair_study_and_region_read_the_same_ice(glacier, tmp_path):
     assert sum(note.category is UserWarning for note in notes) == 9
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("layers", "kind", "expected"),
     [

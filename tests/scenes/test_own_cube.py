@@ -131,6 +131,7 @@ def test_other_grids_give_the_velocity_on_the_ground(name):
     assert velocity.rio.crs == 32632 and "cubic" in velocity.attrs["resampled"]
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:resampled")
 def test_a_lazy_cube_is_resampled_lazily_in_blocks_without_seams(monkeypatch):
     given = on_grid(OTHER_GRIDS["degrees"])
@@ -296,6 +297,7 @@ def test_a_cube_of_stackstac_goes_in_as_it_is(items, coordinates):
         assert gdiv.open_pair(*stack.sel(band="nir")).odc.geobox == GRID
 
 
+@pytest.mark.slow
 def test_corners_of_stackstac_are_not_guessed_silently(items):
     stack = stackstac.stack([item.to_dict() for item in items])
     with pytest.warns(UserWarning, match="taken as the corners"):
@@ -313,6 +315,7 @@ def test_a_cube_of_odc_stac_goes_in_as_it_is(items):
     assert_is_standard(cube, SEEN)
 
 
+@pytest.mark.slow
 def test_a_pair_of_your_own_keeps_its_order_and_takes_masks():
     scenes = in_unit(images().sortby("y"), 1000, "km").drop_vars("time")
     pair = xr.Dataset({"reference": scenes[0], "secondary": scenes[1]})

@@ -39,6 +39,7 @@ def test_register_pairs_recovers_the_misregistration(twin, twin_cube, glacier, t
     assert registered.before.median() > 1.5 * registered.shift_spread.median()
 
 
+@pytest.mark.slow
 def test_unregistrable_or_cloudy_pairs_are_dropped_with_a_reason(twin, twin_cube, glacier):
     table = pairs.choose_pairs(twin["table"], glacier, [2020, 2021])
     ids, reflectance = twin_cube.scene.values.tolist(), twin_cube.reflectance.values.copy()
@@ -119,6 +120,7 @@ def test_motion_is_separated_from_shifts_and_scenes_without_pairs_are_omitted(cu
     assert np.abs(found[["shift_x", "shift_y"]].to_numpy() - within).max() < 0.1
 
 
+@pytest.mark.slow
 def test_a_scene_that_is_distorted_relative_to_its_season_is_omitted(cube):
     """As a scene from another orbit, which an elevation model displaces by ridge and valley."""
     distorted = cube.reflectance[1].values.copy()

@@ -57,6 +57,7 @@ def assert_is_the_pair(pair):
     np.testing.assert_array_equal([pair.reference, pair.secondary], cube())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_axes_of_arrays_and_netcdf_are_found_by_name(form, tmp_path):
     images = FORMS[form]()
@@ -67,6 +68,7 @@ def test_axes_of_arrays_and_netcdf_are_found_by_name(form, tmp_path):
     assert_is_the_pair(gdiv.open_pair(*files))
 
 
+@pytest.mark.slow
 def test_one_netcdf_file_may_hold_all_times_bands_orbits_and_masks(tmp_path):
     images = cube().drop_attrs().sortby("y")
     classes = (0 * images + 5).where((images.x > images.x[19]) | (images.time.dt.year == 2020), 9)
@@ -88,6 +90,7 @@ def test_one_netcdf_file_may_hold_all_times_bands_orbits_and_masks(tmp_path):
     np.testing.assert_array_equal(study_images(tmp_path, grid=GRID).scl, classes)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("dtype", "fill"), [("i2", -1), ("f4", 1e20)])
 def test_packed_numbers_of_netcdf_are_unpacked_without_their_gaps(dtype, fill, tmp_path):
     reflectance = (1e-4 * cube()).where(cube().y != cube().y[30]).assign_attrs(crs="EPSG:32632")

@@ -108,6 +108,7 @@ def test_ice_between_stable_ground_does_not_count():
     assert abs(result["shift_x"]) < 0.1
 
 
+@pytest.mark.slow
 def test_shift_between_two_real_orbits_equals_an_independent_correlation():
     """Aletsch, two orbits within a week: (0.54, 0.76) px by an independent correlation."""
     files = sorted((need_set("real/aletsch-2020-07") / "nir08").glob("*.tif"))
