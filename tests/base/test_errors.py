@@ -10,7 +10,7 @@ from core_install import BLOCK
 
 import gdiv
 from gdiv.base.errors import LIMITS, LimitError, redacted, short_message
-from gdiv.scenes import item_files
+from gdiv.scenes.item_files import read_collection
 
 
 def run_core(code):
@@ -61,7 +61,7 @@ def test_items_are_counted_before_they_are_parsed(encoding, tmp_path):
     text = json.dumps({"type": "FeatureCollection", "features": [{"type": "Feature"}] * 50_001})
     (tmp_path / "items.json").write_text(text[:-1], encoding=encoding)  # it cannot be parsed
     with pytest.raises(LimitError, match=r"50,001 items.*50,000; keep only"):
-        item_files.read_collection(tmp_path / "items.json")
+        read_collection(tmp_path / "items.json")
 
 
 def test_scenes_are_counted_before_they_are_opened(twin, glacier, tmp_path, monkeypatch):

@@ -15,7 +15,6 @@ from gdiv.base.parallel import (
     in_parallel,
     load_in_task,
     map_tasks,
-    share_cores,
 )
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.paper_network import Raft
@@ -53,12 +52,6 @@ def test_a_task_may_run_further_tasks():
 
     assert inner(-1) == [1]
     assert map_tasks(inner, [-2], "outer", max_threads=1) == [[2]]
-
-
-@pytest.mark.parametrize(("processes", "threads"), [(2, "3"), (4, "1"), (12, "1")])
-def test_processes_share_the_cores(processes, threads):
-    with dask.config.set(num_workers=6):
-        assert set(share_cores(processes).values()) == {threads}
 
 
 @pytest.mark.slow

@@ -23,7 +23,7 @@ from stac_server import Handler, StacServer
 from gdiv import load_cube
 from gdiv.base.errors import SceneError, UnreachableError
 from gdiv.catalog import Bucket, load_catalog
-from gdiv.scenes import access
+from gdiv.scenes.access import request_numbers, sign_link
 from gdiv.scenes.by_place import grid_of_items
 from gdiv.scenes.rasters import DamageError
 
@@ -50,7 +50,7 @@ def request(server, scheme="http", grid=GRID):
     if scheme == "s3":
         file["link"] = f"s3://{server.buckets[0]}/a.tif"
         file["bucket"] = Bucket(access="public", endpoint=server.url)
-    return access.request_numbers(file, grid, [(0, 0)])[0]
+    return request_numbers(file, grid, [(0, 0)])[0]
 
 
 EVERY_WAY = pytest.mark.parametrize(
@@ -243,14 +243,14 @@ def signed(archive_folder, monkeypatch):
         for name in ("GDAL_HTTP_PROXY", "http_proxy"):
             monkeypatch.setenv(name, server.url)
         monkeypatch.setattr(Settings.get(), "sas_url", f"{server.url}/token")
-        monkeypatch.setattr(access, "TOKEN_RETRIES", 1)
+        monkeypatch.setattr("gdiv.scenes.access.TOKEN_RETRIES", 1)
         yield server
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("fault", "reason"), [(429, "429"), ("slow", "no response within")])
 def test_a_failing_token_service_ends_the_run(fault, reason, signed, glacier, twin, monkeypatch):
-    monkeypatch.setattr(access, "PATIENCE", 0.5 if fault == "slow" else 30)
+    monkeypatch.setattr("gdiv.scenes.access.PATIENCE", 0.5 if fault == "slow" else 30)
     signed.broken["/token"] = fault
     with pytest.raises(UnreachableError, match=f"did not sign .*{reason}.*resumes"):
         judge_from(signed, glacier, twin, "planetary-computer", [2020])
@@ -281,4 +281,4 @@ def test_links_are_signed_when_they_are_read_and_no_signature_is_kept(
 
 def test_no_other_host_gets_a_token():
     link = "https://archive.invalid/a.blob.core.windows.net/b/c.tif"
-    assert access.sign_link(link) == link
+    assert sign_link(link) == link

@@ -5,6 +5,7 @@ import shutil
 
 import numpy as np
 import pytest
+import rasterio
 from moving_scenes import DAYS, GRID, describe, open_folder, render, study_images, write
 from places import file_source
 from rasters import write_geotiff
@@ -68,6 +69,13 @@ def test_two_passes_within_an_hour_stay_two_scenes(tmp_path):
 def test_an_unusable_file_is_named_with_its_remedy(name, numbers, message, tmp_path):
     write(tmp_path / name, numbers)
     with pytest.raises(InputError, match=message):
+        describe(tmp_path)
+
+
+def test_a_map_with_a_palette_is_no_scene(tmp_path):
+    with rasterio.open(write(tmp_path / "map_20200731.tif", IMAGE.astype("u1")), "r+") as file:
+        file.write_colormap(1, {0: (0, 0, 0, 255)})
+    with pytest.raises(InputError, match="map_20200731.tif has a colour palette"):
         describe(tmp_path)
 
 
