@@ -1,9 +1,4 @@
-"""Displacement of the pairs of a cube, with one Dask task per pair.
-
-A large pair has one task per block instead. Each task reads only its own window of the two scenes,
-so that only a few blocks are in memory, regardless of the size of the scenes. A pixel influences
-its surroundings, so the window has a halo, without which the blocks would leave seams.
-"""
+"""Displacement of the pairs of a cube, with one Dask task per pair or block."""
 
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -68,11 +63,10 @@ def block_windows(shape: tuple[int, ...], block: int, halo: int) -> Iterator[Blo
 def match_pairs(
     cube: xr.Dataset, pairs: pd.DataFrame, chain: Chain, solve: Solver, within: Mask | None = None
 ) -> xr.Dataset:
-    """Match every pair, lazily; the result does not depend on the chunks of the cube.
+    """Match every pair lazily, as `gdiv.label_pairs` describes, with any solver.
 
-    The arguments are as in `gdiv.label_pairs`. The result has the float32 `LAYERS` along
-    ``(pair, y, x)``, and the columns of the pairs as coordinates. With ``chain.registration``, the
-    displacement is without the shift of each pair. Blocks without a pixel `within` take no time.
+    A large pair has one task per block, which reads only its own window of the two scenes. The
+    window has a halo, without which the blocks would leave seams.
     """
     if not len(pairs):
         raise ValueError(

@@ -1,11 +1,4 @@
-"""The steps of the paper, in their order. `gdiv.catalog.Chain` holds their settings.
-
-1. `screen_pairs` keeps the pairs that show the texture of the ice.
-2. `prepare_images` filters the scenes, and removes all but the glacier.
-3. `label_pairs` matches each pair with Horn-Schunck.
-4. `average_pairs` turns the displacements of all pairs into one velocity.
-5. `average_years` does so for each year, and averages the years.
-"""
+"""The steps of the paper, in their order."""
 
 import numpy as np
 import pandas as pd

@@ -1,1 +1,1 @@
-"""Operations on arrays of pixels, in NumPy and, in `gdiv.pixels.tensors`, in PyTorch."""
+"""Operations on arrays of pixels: contrast, cells, splines, correlation and equations."""

@@ -1,8 +1,4 @@
-"""Array types whose names imply the shape.
-
-The names are for readers and type checkers; nothing is checked at run time. ``H`` and ``W`` are
-rows and columns of an image.
-"""
+"""Array types whose names imply the shape; ``H`` and ``W`` are the rows and columns of an image."""
 
 import numbers
 from typing import Any, TypeAlias
@@ -24,6 +20,8 @@ Points: TypeAlias = npt.NDArray[np.floating[Any]]
 Layers: TypeAlias = npt.NDArray[np.floating[Any]]
 #: ``(N,)``, values without positions.
 Series: TypeAlias = npt.NDArray[np.floating[Any]]
+#: ``(N,)``, whole numbers, such as the season or the orbit of each scene.
+Integers: TypeAlias = npt.NDArray[np.int64]
 
 
 def as_image(values: Any) -> Image:

@@ -6,7 +6,7 @@ from typing import Any
 import cv2
 import numpy as np
 import numpy.typing as npt
-from scipy import sparse
+from scipy import ndimage, sparse
 
 from gdiv.pixels.arrays import Image, Mask
 
@@ -80,6 +80,10 @@ class Cells:
     def distance_from(self, chosen: Mask) -> Image:
         """Measure the distance of each cell from the chosen ones, pixels."""
         return CELL * self.pick(distance_from(self.to_grid(chosen)))
+
+    def label_regions(self, chosen: Mask) -> Numbers:
+        """Give the cells of each connected region of `chosen` its number; all others get zero."""
+        return self.pick(ndimage.label(self.to_grid(chosen))[0])
 
     def patch_mean(self, values: Any) -> Image:
         """Average one value per cell over each patch."""

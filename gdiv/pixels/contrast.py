@@ -43,28 +43,10 @@ SIDE = 512
 
 
 def local_contrast(image: Image, sigma: float = 5.0) -> Image:
-    """Remove the local mean and divide by the local standard deviation.
+    """Remove the local mean, and divide by the local spread within `sigma` pixels; NaN is no data.
 
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        Brightness on any scale. NaN, and values of 1e15 and more, are no data.
-    sigma : float, optional
-        Standard deviation of the Gaussian neighbourhood, in pixels. A larger value keeps broader
-        brightness patterns and more of the illumination.
-
-    Returns
-    -------
-    ndarray, shape (H, W)
-        float32, dimensionless, NaN where there is no data.
-
-    Notes
-    -----
-    The variance is computed around the mean at each pixel. `gdiv.pixels.tensors.local_contrast` is
-    the same operation for the network. Horn-Schunck instead normalises each pyramid level by the
-    local variance of the image after removing its local mean
-    (`gdiv.paper.horn_schunck`). The two are not interchangeable: weights
-    trained with one yield a 40 % larger error with the other.
+    The paper's RAFT and Horn-Schunck each have their own variant. They are not interchangeable:
+    weights that were trained with one have a 40 % larger error with another.
     """
     image = np.asarray(image, np.float32)
     valid = np.abs(image) < MAX_BRIGHTNESS
@@ -136,21 +118,7 @@ def quick_contrast(image: Image, sigma: float = 5.0) -> Image:
 
 
 def sobel_gradient(image: Image) -> tuple[Image, Image]:
-    """Compute Sobel derivatives along columns and along rows.
-
-    The paper filters its images "in both the x and y directions" to enhance contrast and mitigate
-    shadows; it does not state how the two are combined.
-
-    Parameters
-    ----------
-    image : ndarray, shape (H, W)
-        Image; NaN spreads by one pixel.
-
-    Returns
-    -------
-    gradient_x, gradient_y : ndarray, shape (H, W)
-        Derivatives in the unit of `image` per pixel: a ramp of one unit per pixel yields 1.
-    """
+    """Compute the Sobel derivatives along columns and rows, per pixel; NaN spreads by one pixel."""
     dtype = np.result_type(image, np.float32)  # unsigned integers cannot hold negative slopes
     gradient_x = ndimage.sobel(image, axis=1, output=dtype, mode="nearest") / SOBEL_SCALE
     gradient_y = ndimage.sobel(image, axis=0, output=dtype, mode="nearest") / SOBEL_SCALE
@@ -217,9 +185,14 @@ def _score(band: Image) -> float:
         return 0.0
     logs = [log_brightness(image) for image in band]
     details = [np.nan_to_num(local_contrast(image, DETAIL)) for image in logs]
-    peaks = [
-        cv2.matchTemplate(np.pad(b, REACH), a, cv2.TM_CCORR).max()
+    peaks = measure_recurrence(details, REACH)
+    return float(np.mean(np.square(peaks)) / np.nanmean(np.abs(np.diff(logs))))
+
+
+def measure_recurrence(details: list[Image], reach: int) -> list[Any]:
+    """Correlate each local contrast with the next, at the best shift up to `reach` pixels."""
+    return [
+        cv2.matchTemplate(np.pad(b, reach), a, cv2.TM_CCORR).max()
         / np.sqrt((a * a).sum() * (b * b).sum() + 1e-9)
         for a, b in pairwise(details)
     ]
-    return float(np.mean(np.square(peaks)) / np.nanmean(np.abs(np.diff(logs))))

@@ -1,7 +1,4 @@
-"""Correlate the patches of pairs at many displacements.
-
-A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
-"""
+"""Correlate the patches of pairs at many displacements."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -62,6 +59,7 @@ class Correlator:
     """Correlations of scenes in the windows around some patches.
 
     `image` makes the image of a scene, and is called only for the scenes that are correlated.
+    A *volume* has a value for each patch and candidate, with the axes (patch, down, right).
     """
 
     def __init__(self, image: Callable[[int], Image], patches: Mask) -> None:

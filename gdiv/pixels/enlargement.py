@@ -85,6 +85,8 @@ def whole_factor(enlargement: float) -> int:
 
 def without_blocks(image: Image, enlargement: float) -> Image:
     """Turn repeated pixels into linearly interpolated ones, without a shift."""
+    if enlargement == 1:
+        return image
     offsets = np.abs(np.arange(-LARGEST, LARGEST + 1))
     kernel = np.trim_zeros(np.clip(enlargement / 2 + 0.5 - offsets, 0, 1))
     for axis in (0, 1):

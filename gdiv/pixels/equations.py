@@ -44,9 +44,6 @@ class Equations:
     def __add__(self, other: "Equations") -> "Equations":
         return Equations(self.values + other.values)
 
-    def __getitem__(self, index: Any) -> "Equations":
-        return Equations(self.values[index])
-
     def chain(self, derivative: float) -> "Equations":
         """Change to an unknown by which the present one has this derivative."""
         factors = np.array([derivative**2] * 3 + [derivative] * 2, np.float32)

@@ -1,7 +1,4 @@
-"""Cubic B-splines of the scenes.
-
-Cheaper interpolation smooths noise most at half pixels, which pulls slow ice towards that motion.
-"""
+"""Interpolate scenes with cubic B-splines."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -41,7 +38,10 @@ PREFILTER = (3**0.5 * POLE ** np.abs(np.arange(-6, 7))).astype(np.float32)
 
 
 def spline_coefficients(image: Image) -> Image:
-    """Compute the coefficients of the spline through the pixels of an image."""
+    """Compute the coefficients of the spline through the pixels of an image.
+
+    Cheaper interpolation smooths noise most at half pixels, and pulls slow ice towards that motion.
+    """
     return np.asarray(cv2.sepFilter2D(image, cv2.CV_32F, PREFILTER, PREFILTER), np.float32)
 
 
@@ -93,17 +93,10 @@ def _displace(image: Array, spline: Array, field: Array, out: Array) -> None:
             u, v = field[row, column, 0], field[row, column, 1]
             fits_across = (u >= 1 - left) & (u < width - ROW - 1 - left)
             with when(fits_across & (v >= 1 - top) & (v < height - ROW - 1 - top)):
-                moved = read_moved(image, spline, top * width + left, u, v)
+                (right, u), (down, v) = split(u), split(v)
+                here = top * width + left
+                there = here + down * width + right
+                moved = dot(spline_weights(u), interpolate_down(spline, there, spline_weights(v)))
+                nearest = there + (v >= 0.5) * width + (u >= 0.5)
+                moved = where(load_square(image, here) * load_square(image, nearest) == 0, 0, moved)
                 store_square(out, ROW * (row * out.shape[1] + column), moved)
-
-
-def read_moved(
-    image: Array, spline: Array, here: Value, u: Value, v: Value, step: Any = 0
-) -> Value:
-    """Read the square at a position plus a `step`, displaced by (u, v); 0 is no data."""
-    (right, u), (down, v) = split(u), split(v)
-    here, width = here + step, image.shape[1]
-    there = here + down * width + right
-    values = dot(spline_weights(u), interpolate_down(spline, there, spline_weights(v)))
-    nearest = there + (v >= 0.5) * width + (u >= 0.5)
-    return where(load_square(image, here) * load_square(image, nearest) == 0, 0, values)

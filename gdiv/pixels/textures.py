@@ -25,24 +25,9 @@ def fractal_texture(
     anisotropy: float = 1.0,
     angle: float = 0.0,
 ) -> Image:
-    """Draw periodic noise of zero mean and unit spread, with the amplitudes ``|k|^-slope``.
+    """Draw a square of periodic noise with zero mean, unit spread and amplitudes ``|k|^-slope``.
 
-    Parameters
-    ----------
-    size : int
-        Side of the texture, pixels.
-    slope : float
-        Exponent of the spectrum; a larger one gives a smoother texture.
-    seed : int, sequence of int or numpy.random.Generator
-        Source of the random numbers.
-    anisotropy, angle : float, optional
-        Stretch of the texture, as by the flow of ice, and its direction in radians from columns to
-        rows.
-
-    Returns
-    -------
-    ndarray of float32, shape (size, size)
-        The texture.
+    `anisotropy` stretches it as flowing ice does, along an `angle` in radians from columns to rows.
     """
     rng = np.random.default_rng(seed)
     ky, kx = np.meshgrid(np.fft.fftfreq(size), np.fft.rfftfreq(size), indexing="ij")

@@ -93,7 +93,7 @@ class Value:
 
 
 class Variable(Value):
-    """A value that loops and branches may change, by `set`, ``+=`` or ``-=``."""
+    """A value that loops and branches may change, by ``+=``."""
 
     def __init__(self, initial: Number) -> None:
         self._place = cgutils.alloca_once_value(BUILDER.get(), *promote(initial))
@@ -103,16 +103,9 @@ class Variable(Value):
         """The present value in LLVM."""
         return BUILDER.get().load(self._place)
 
-    def set(self, value: Number) -> Self:
-        """Replace the value."""
-        BUILDER.get().store(convert(value, self._place.allocated_type), self._place)
-        return self
-
     def __iadd__(self, other: Number) -> Self:
-        return self.set(self + other)
-
-    def __isub__(self, other: Number) -> Self:
-        return self.set(self - other)
+        BUILDER.get().store(convert(self + other, self._place.allocated_type), self._place)
+        return self
 
 
 class Array:
@@ -256,7 +249,7 @@ _trace: Callable[..., None] = intrinsic(prefer_literal=True)(_type_trace)
 def traced_kernel(function: Callable[..., None]) -> Callable[..., None]:
     """Make a kernel that takes arrays and numbers by position, and writes into some of the arrays.
 
-    It is compiled again if its file changes, or any that this file imports.
+    It is compiled again if any file changes in its folder, or in this one.
     """
     name = f"{function.__module__}.{function.__name__}"
     checksum = zlib.crc32(f"{name} {hash_sources(function)}".encode())

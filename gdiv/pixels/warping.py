@@ -23,7 +23,7 @@ def interpolate_spline(coefficients: Image, columns: Component, rows: Component)
 
 
 @inline_kernel
-def spline_weights(t: np.float32) -> tuple[np.float32, ...]:
+def _weigh_taps(t: np.float32) -> tuple[np.float32, ...]:
     """Weights of the four coefficients of a cubic B-spline around a position."""
     s = f32(1) - t
     near, far = f32(2 / 3) - t * t * (f32(1) - f32(0.5) * t), f32(1 / 6) * t * t * t
@@ -36,7 +36,7 @@ def _interpolate_spline(layers: Image, columns: Series, rows: Series, values: Im
     count, height, width = layers.shape
     for n in range(columns.size):
         left, top = int(np.floor(columns[n])), int(np.floor(rows[n]))
-        across, down = spline_weights(f32(columns[n] - left)), spline_weights(f32(rows[n] - top))
+        across, down = _weigh_taps(f32(columns[n] - left)), _weigh_taps(f32(rows[n] - top))
         for layer in range(count):
             total = f32(0)
             for i in range(4):

@@ -1,1 +1,9 @@
-"""RAFT: both networks, their tiles, one training loop, weights and prediction."""
+"""RAFT: two networks that share their layers, one training loop, and one kind of weights.
+
+- The paper's recipe: `pair_samples.py` cuts tiles, `paper_network.py` is the network, and
+  `pair_maps.py` applies it.
+- The joint recipe (`joint_recipe.py`): `joint_labels.py` takes frames and labels from the stack,
+  `joint_costs.py` correlates the frames, `joint_network.py` is the network, `joint_training.py`
+  draws its tiles, and `joint_prediction.py` makes the map.
+- Both: `layers.py`, `training.py` with the loop and the loss, `optimiser.py` and `weights.py`.
+"""

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import deepcopy
 from functools import cache
-from threading import Lock, RLock
+from threading import RLock
 from typing import TypeVar
 
 import torch
@@ -20,9 +20,6 @@ DEVICE_VARIABLE = "GDIV_DEVICE"
 TRIAL_SIDE = 64
 Module = TypeVar("Module", bound=torch.nn.Module)
 _MPS = RLock()
-#: PyTorch's default type as each running call found it. All threads share that default.
-_defaults: list[torch.dtype] = []
-_lock = Lock()
 
 
 class DeviceError(FixableError, RuntimeError):
@@ -30,17 +27,10 @@ class DeviceError(FixableError, RuntimeError):
 
 
 def choose_device() -> str:
-    """Choose the device for training: CUDA, else the CPU.
+    """Choose "cuda" if a trial step runs there, else "cpu"; ``GDIV_DEVICE`` overrides that.
 
-    A GPU is chosen only if a trial step runs on it, and is otherwise skipped with a warning. Many
-    releases of PyTorch lack kernels for older NVIDIA cards. The environment variable
-    ``GDIV_DEVICE`` overrides the choice. Only it selects Apple's MPS, on which some releases
-    compute wrong gradients.
-
-    Returns
-    -------
-    {"cuda", "mps", "cpu"}
-        Device.
+    Many releases of PyTorch lack kernels for older NVIDIA cards. Apple's MPS is used only on
+    request, since some releases compute wrong gradients on it.
     """
     present = {"cuda": torch.cuda.is_available(), "mps": torch.backends.mps.is_available()}
     gpus = [name for name, is_present in present.items() if is_present]
@@ -51,13 +41,12 @@ def choose_device() -> str:
                 f"{', '.join([*gpus, 'cpu'])}; unset it, or choose one of these"
             )
         return requested
-    for device in set(gpus) - {"mps"}:
+    if present["cuda"]:
         try:
-            _trial_step(device)
+            _trial_step("cuda")
+            return "cuda"
         except (RuntimeError, TypeError) as error:
-            warnings.warn(f"the device {device} cannot train RAFT: {error}", stacklevel=2)
-        else:
-            return device
+            warnings.warn(f"the device cuda cannot train RAFT: {error}", stacklevel=2)
     return "cpu"
 
 
@@ -105,16 +94,3 @@ def supports_bfloat16(device: str | torch.device) -> bool:
         return False
     with torch.cuda.device(device):
         return torch.cuda.is_bf16_supported(including_emulation=False)
-
-
-@contextmanager
-def torch_in_float32() -> Iterator[None]:
-    """Make float32 the default type of PyTorch, until the last thread leaves."""
-    with _lock:
-        _defaults.append(torch.get_default_dtype())
-        torch.set_default_dtype(torch.float32)
-    try:
-        yield
-    finally:
-        with _lock:
-            torch.set_default_dtype(_defaults.pop())

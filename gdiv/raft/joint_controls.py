@@ -1,8 +1,4 @@
-"""Controls that tell whether a joint RAFT measures motion, or remembers its glacier.
-
-A network that remembers answers from the look of a place. It then finds motion in identical
-frames, keeps its direction when time is reversed, and overlooks a further shift.
-"""
+"""Controls that tell whether a joint RAFT measures motion, or remembers its glacier."""
 
 import numpy as np
 
@@ -14,10 +10,9 @@ from gdiv.raft.joint_labels import Labels
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_prediction import read_frames
 from gdiv.raft.joint_training import KEPT_COSTS, choose_sample
+from gdiv.raft.pair_controls import SHIFT
 from gdiv.raft.weights import check_runnable
 
-#: Further shift to the right, pixels; no multiple of a cell, and within the motion of usual ice.
-SHIFT = 2
 #: Share of the largest sample of a training on which the controls run.
 CONTROLLED = 0.25
 #: Width of the ice around that sample which the network reads too, pixels.
@@ -26,6 +21,8 @@ CONTEXT = 48
 
 def control_network(labels: Labels, network: JointRaft) -> dict[str, float]:
     """Find the share of the labels' motion in the frames as they are, and in changed ones.
+
+    These are the controls of `gdiv.control_on_tiles`, for a joint RAFT.
 
     Parameters
     ----------

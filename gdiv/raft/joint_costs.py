@@ -17,11 +17,10 @@ from typing import NamedTuple, Self
 
 import numpy as np
 
-from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Integers, Mask, Series
 from gdiv.pixels.cells import PATCH, WINDOW, Numbers
 from gdiv.pixels.compilation import compile_kernel
 from gdiv.pixels.contrast import Neighbourhoods
-from gdiv.stack.scene_contrast import Integers
 
 #: Time within which scenes form one frame, intervals. Ice at ten pixels blurs by one.
 MERGED = 0.1

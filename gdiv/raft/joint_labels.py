@@ -15,17 +15,17 @@ from gdiv.base.home import expand_home
 from gdiv.base.safe_writing import require_replaceable, write_result
 from gdiv.maps.export import is_own_store
 from gdiv.maps.flags import HALF
-from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.pixels.arrays import Flow, Image, Integers, Mask
 from gdiv.pixels.cells import PATCH, distance_from, local_mean
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames, find_stationary, list_pairs, plan_frames
 from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.stack.averaging import Periods
+from gdiv.stack.fitting import Settings
 from gdiv.stack.one_block import Block
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import SolvedStack, with_crs_of
-from gdiv.stack.scene_contrast import Integers, Scenes
-from gdiv.stack.settings import Settings
+from gdiv.stack.scene_contrast import Scenes
 
 #: Width of the margin of the ice that frames leave out, since its edge stays in place; pixels.
 EDGE = 2

@@ -26,14 +26,12 @@ from gdiv.pixels.windows import Window, overlap, whole_of, within
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.joint_costs import Frames
 from gdiv.raft.joint_labels import Labels, Lesson
-from gdiv.raft.joint_network import Costs, JointRaft
-from gdiv.raft.joint_tiles import Volume
+from gdiv.raft.joint_network import Costs, JointRaft, Volume
 from gdiv.raft.weights import check_runnable
 from gdiv.scenes.own_cube import restore_order
-from gdiv.stack.assembly import along_paths, limit_of_error
+from gdiv.stack.assembly import along_paths, fade_frame, limit_of_error
 from gdiv.stack.assumptions import warn_of_notes
 from gdiv.stack.averaging import Periods
-from gdiv.stack.blending import fade_frame
 from gdiv.stack.one_block import Block
 
 #: Name of the method in results.

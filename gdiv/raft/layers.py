@@ -40,10 +40,6 @@ class RaftConfig:
     #: Centre the features, and give them one length. Without this or `norm`, they saturate the GRU.
     cosines: bool = True
 
-    def __post_init__(self) -> None:
-        if self.stride not in (4, 8):
-            raise ValueError(f"stride must be 4 or 8, got {self.stride}")
-
     @property
     def costs(self) -> int:
         """Costs looked up per cell: a square window of each level."""

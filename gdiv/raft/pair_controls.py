@@ -1,15 +1,11 @@
-"""Controls that tell whether the paper's RAFT measures motion.
-
-A network that remembers its glacier answers from the look of a place. It then finds motion in two
-identical images, keeps its direction when they are exchanged, and overlooks a further shift.
-"""
+"""Controls that tell whether the paper's RAFT measures motion."""
 
 from collections.abc import Sequence
 
 import numpy as np
 import torch
 
-from gdiv.pixels.arrays import Flow, Image
+from gdiv.pixels.arrays import Image
 from gdiv.raft.pair_samples import Sample
 from gdiv.raft.paper_network import Raft
 
@@ -19,29 +15,11 @@ BATCH = 6
 SHIFT = 2
 
 
-@torch.no_grad()
-def predict_samples(network: Raft, samples: Sequence[Sample]) -> list[Flow]:
-    """Predict the flow ``(2, H, W)`` of samples of one shape; the network keeps its mode."""
-    training = network.training
-    network.eval()
-    flows: list[Flow] = []
-    for first in range(0, len(samples), BATCH):
-        pairs = np.stack([pair for pair, _ in samples[first : first + BATCH]])
-        reference, secondary = torch.from_numpy(pairs).chunk(2, dim=1)
-        flows += list(network(reference, secondary)[-1].numpy())
-    network.train(training)
-    return flows
-
-
-def share_of_motion(flows: Sequence[Flow], samples: Sequence[Sample]) -> float:
-    """Slope of some flows against those of the samples, on their known pixels; 1 is all of it."""
-    labels = np.array([label for _, label in samples])
-    known = np.isfinite(labels) & np.isfinite(flows)
-    return float((np.array(flows) * labels)[known].sum() / (labels[known] ** 2).sum())
-
-
 def control_on_tiles(network: Raft, samples: Sequence[Sample]) -> dict[str, float]:
     """Find the share of the motion in the samples as they are, and in changed ones.
+
+    A network that remembers its glacier answers from the look of a place. It then finds motion in
+    identical images, keeps its direction when they are exchanged, and overlooks a further shift.
 
     Parameters
     ----------
@@ -57,18 +35,28 @@ def control_on_tiles(network: Raft, samples: Sequence[Sample]) -> dict[str, floa
         for ``shifted``, the part of a further shift that it finds.
     """
     first, second = np.split(np.array([pair for pair, _ in samples]), 2, axis=1)
-    labels = [label for _, label in samples]
+    labels = np.array([label for _, label in samples])
+    known = np.isfinite(labels)
 
-    def predict(reference: Image, secondary: Image) -> list[Flow]:
-        pairs = np.concatenate([reference, secondary], axis=1)
-        pairs = np.where(np.isfinite(pairs).all(1, keepdims=True), pairs, np.float32("nan"))
-        return predict_samples(network, list(zip(pairs, labels, strict=True)))
+    def find_share(flows: Image) -> float:
+        return float((flows * labels)[known].sum() / (labels[known] ** 2).sum())
 
-    found = predict(first, second)
-    change = np.subtract(predict(first, np.roll(second, SHIFT, axis=-1)), found)[:, 0]
+    found = _predict_tiles(network, first, second)
+    change = _predict_tiles(network, first, np.roll(second, SHIFT, axis=-1)) - found
     return {
-        "share": share_of_motion(found, samples),
-        "identical": share_of_motion(predict(first, first), samples),
-        "reversed": share_of_motion(predict(second, first), samples),
-        "shifted": float(change[np.isfinite(labels).all(1)].mean() / SHIFT),
+        "share": find_share(found),
+        "identical": find_share(_predict_tiles(network, first, first)),
+        "reversed": find_share(_predict_tiles(network, second, first)),
+        "shifted": float(change[:, 0][known.all(1)].mean() / SHIFT),
     }
+
+
+@torch.no_grad()
+def _predict_tiles(network: Raft, reference: Image, secondary: Image) -> Image:
+    """Predict the flows of tiles ``(tiles, C, H, W)``, on the pixels that both images have."""
+    pairs = torch.from_numpy(np.concatenate([reference, secondary], axis=1))
+    pairs = torch.where(pairs.isfinite().all(1, keepdim=True), pairs, torch.nan)
+    training = network.training
+    flows = [network.eval()(*batch.chunk(2, dim=1))[-1] for batch in pairs.split(BATCH)]
+    network.train(training)
+    return torch.cat(flows).numpy()

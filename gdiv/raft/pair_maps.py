@@ -5,7 +5,6 @@ from functools import partial
 
 import numpy as np
 import pandas as pd
-import pyproj
 import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
@@ -13,18 +12,18 @@ from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN
 from gdiv.base.parallel import showing_progress
 from gdiv.catalog import Chain, read_stored_chain
-from gdiv.paper import average_pairs, prepare_images, screen_pairs
 from gdiv.paper.displacement import MIN_SIDE, match_pairs
+from gdiv.paper.procedure import average_pairs, prepare_images, screen_pairs
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.pair_prediction import predict_flow
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
-from gdiv.scenes.grid import with_crs
 from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.pair_registration import register_pairs
 from gdiv.scenes.sensors import find_band
+from gdiv.stack.product import find_latitude, with_crs_of
 from gdiv.stack.screening import ScreenedCube
 
 #: Side of the paper's tiles, pixels.
@@ -55,19 +54,16 @@ def map_with_pairs(
 
     The network's card gives the steps of its training; without one, those of the paper apply.
     """
-    check_runnable(network)
     card = getattr(network, "card", {})
     chain = read_stored_chain(card[STATED_CHAIN]) if STATED_CHAIN in card else Chain()
 
     # 1. The network reads one band: the near infrared, or else the first.
     standard = standardise_cube(cube, masks, MIN_SIDE)
     band = find_band([str(name) for name in standard.band.values], "nir") or 1
-    ice = standard.glacier.values
 
     # 2. Leave out empty dates and copies, and choose pairs that show the texture of the ice.
-    stable = standard.stable.values if "stable" in standard else np.zeros_like(ice)
-    screened = ScreenedCube(standard.isel(band=[band - 1]), ice, stable)
-    scenes = screened.cube.isel(band=0, drop=True)
+    screened = ScreenedCube(standard.isel(band=[band - 1]))
+    scenes, ice = screened.cube.isel(band=0, drop=True), screened.ice
     scenes = scenes.assign_coords(scene=np.arange(scenes.sizes["scene"]).astype(str))
     pairs = screen_pairs(scenes, ice, list_annual_pairs(scenes), chain)
     if chain.registration:
@@ -83,7 +79,7 @@ def map_with_pairs(
     velocity.attrs["notes"] = "\n".join(notes)
     for note in notes:
         warnings.warn(note, stacklevel=3)
-    return with_crs(velocity, standard.attrs["crs"]) if standard.attrs.get("crs") else velocity
+    return with_crs_of(velocity, standard)
 
 
 def list_annual_pairs(scenes: xr.Dataset) -> pd.DataFrame:
@@ -104,7 +100,8 @@ def list_annual_pairs(scenes: xr.Dataset) -> pd.DataFrame:
     kept = prefer(abs(days - DAYS_PER_YEAR) <= SEASON_DAYS)
     mismatch = abs(np.log(days.clip(0.5) / DAYS_PER_YEAR))
     kept = prefer(mismatch <= mismatch[kept].min() + np.log(INTERVAL_FACTOR))
-    is_summer = dates.month.isin(SOUTHERN_SUMMER if _is_southern(scenes) else NORTHERN_SUMMER)
+    is_southern = (find_latitude(scenes) or 0) < 0
+    is_summer = dates.month.isin(SOUTHERN_SUMMER if is_southern else NORTHERN_SUMMER)
     kept = prefer(is_summer[first] & is_summer[second])
     kept = prefer(orbits[first] == orbits[second])
 
@@ -117,13 +114,6 @@ def list_annual_pairs(scenes: xr.Dataset) -> pd.DataFrame:
         pairs[role] = scenes.scene.values[numbers]
         pairs[f"{role}_date"] = dates[numbers]
     return pairs
-
-
-def _is_southern(scenes: xr.Dataset) -> bool:
-    if not scenes.attrs.get("crs"):
-        return False
-    to_degrees = pyproj.Transformer.from_crs(scenes.attrs["crs"], 4326, always_xy=True)
-    return bool(to_degrees.transform(float(scenes.x.mean()), float(scenes.y.mean()))[1] < 0)
 
 
 def _register(scenes: xr.Dataset, pairs: pd.DataFrame) -> pd.DataFrame:

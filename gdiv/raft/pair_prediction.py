@@ -10,7 +10,6 @@ from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.base.parallel import without_nested_threads
 from gdiv.paper.displacement import block_windows
 from gdiv.pixels.arrays import Flow, Image
-from gdiv.raft.device import torch_in_float32
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
 
@@ -26,7 +25,6 @@ RIM = 8
 
 
 @torch.inference_mode()
-@torch_in_float32()
 def predict_flow(
     network: Raft,
     reference: Image,

@@ -1,13 +1,21 @@
-"""Training samples that are cut from the scenes on demand.
+"""The tiles from which the paper's RAFT learns, divided into training, validation and test.
 
-Tiles are never stored. When the images are rotated or mirrored, the vectors are as well.
-Batches have the form that `gdiv.raft.training` describes.
+A tile is an index; its pixels are cut on demand, and its vectors turn with them. Three splits:
+
+- "random" assigns any tile to any set, so that tiles of different sets show the same ice. The paper
+  does not state its split.
+- "space" holds out one window rich in ice for test and one for validation, and drops every window
+  that overlaps either, so that no pixel is in two sets.
+- "date" assigns scenes to sets and drops pairs of two sets, so that no scene is in two sets.
 """
 
+import itertools
 import warnings
 from collections.abc import Sequence
+from dataclasses import dataclass
+from fractions import Fraction
 from functools import cache
-from typing import Any, TypeAlias
+from typing import Any, NamedTuple, TypeAlias
 
 import numpy as np
 import torch
@@ -15,11 +23,33 @@ import torch.nn.functional as F
 import xarray as xr
 from torch.utils.data import default_collate
 
+from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN, with_scene_ids
 from gdiv.catalog import Chain
 from gdiv.pixels.arrays import Flow, Image, Layers, Mask
-from gdiv.raft.pair_tiles import SETS, Tile, largest_tile_size, list_tiles
 
+SETS = ("train", "validation", "test")
+#: Fraction held out for test, and fraction of the remainder held out for validation. A random split
+#: then has the counts of the paper: 14,871 for training, 1,653 for validation and 1,836 for test.
+HELD_OUT = 0.1
+#: Minimum fraction of glacier in a tile.
+MIN_ICE = 0.05
+#: Distance between tiles, as a fraction of their side; gives the number of tiles in the paper.
+TILE_STEP = Fraction(5, 16)
+#: Quarter turns of a window.
+TURNS = 4
+#: Smallest side of a tile, pixels; the small images of Landsat need that.
+MIN_TILE_SIZE = 48
+#: Tile sizes are multiples of this many pixels, as the network pads its images to them.
+TILE_SIZE_STEP = 8
+#: Minimum number of remaining windows, relative to the maximum over all held-out choices.
+MIN_REMAINING_FRACTION = 0.5
+#: One in this many scenes is held out for validation, and as many for test.
+HELD_OUT_SCENES = 4
+#: Random divisions of the scenes that are compared.
+DIVISIONS = 300
+#: Upper left corner of a tile, (row, column).
+Corner: TypeAlias = tuple[int, int]
 #: Weight of a label beside its length in pixels, so that a slow glacier has samples too.
 MIN_WEIGHT = 0.02
 #: Pixels of the images around a held-out tile that the network sees, as it does in a whole scene.
@@ -29,6 +59,16 @@ MIN_RELIABLE = 0.5
 #: A pair ``(2 C, H, W)``, the bands of the reference and then of the secondary, NaN no data; and
 #: its flow ``(2, H, W)`` in pixels, NaN where unknown.
 Sample: TypeAlias = tuple[Image, Flow]
+
+
+class Tile(NamedTuple):
+    """Pair, upper left corner, counter-clockwise quarter turns and set (of `SETS`) of a sample."""
+
+    pair: int
+    row: int
+    column: int
+    turns: int
+    set: str
 
 
 def cut_tiles(
@@ -56,67 +96,43 @@ def cut_tiles(
     position = {str(name): index for index, name in enumerate(with_scene_ids(images).scene.values)}
     names = zip(labels.reference.values.tolist(), labels.secondary.values.tolist(), strict=True)
     scenes = [(position[reference], position[secondary]) for reference, secondary in names]
-    split = chain.split
-    try:
-        size = largest_tile_size(scenes, ice, tile, split)
-    except ValueError:
-        split, size = "random", largest_tile_size(scenes, ice, tile, "random")
+    tiles, size = _list_largest_tiles(scenes, ice, tile, chain.split, seed)
+    if not tiles:
+        tiles, size = _list_largest_tiles(scenes, ice, tile, "random", seed)
+        if not tiles:
+            raise InputError(
+                f"no tile of {size} x {size} pixels has enough ice for a training; choose a larger "
+                "glacier, or scenes with finer pixels"
+            )
         warnings.warn(
             f"the ice or the scenes do not suffice for the split {chain.split}, so "
             "the tiles are divided at random; those of the test then show ice that was learned",
             stacklevel=2,
         )
-    tiles = list_tiles(scenes, ice, size, split, seed)
     tiles = [each for each in tiles if chain.rotations or not each.turns]
     train, *held_out = ([each for each in tiles if each.set == name] for name in SETS)
 
-    pixels, flows = images.reflectance.values, _with_shifts(labels)
-    reliable = labels.quality.values >= MIN_RELIABLE
-    arguments = pixels, scenes, flows, train, size, seed
-    moving = MovingSamples(
-        *arguments, reliable=reliable, mirror=chain.rotations, shifts=chain.shifts
-    )
-    moving.card = {
-        STATED_CHAIN: labels.attrs.get(STATED_CHAIN, chain.model_dump_json()),
-        "tile": size,
-    }
+    # The network sees the images as they are, so it learns their shift too.
+    u, v = labels.u + labels.shift_x, labels.v + labels.shift_y
+    flows = np.stack([u.values, v.values], axis=1, dtype=np.float32)
+    pixels, reliable = images.reflectance.values, labels.quality.values >= MIN_RELIABLE
+    card = {STATED_CHAIN: labels.attrs.get(STATED_CHAIN, chain.model_dump_json()), "tile": size}
+    moving = MovingSamples(pixels, scenes, flows, train, size, 0, reliable, chain, seed, card)
     on_ice = flows if chain.mask == "before" else np.where(ice, flows, np.float32("nan"))
-    others = (Samples(pixels, scenes, on_ice, part, size, margin=MARGIN) for part in held_out)
+    others = (Samples(pixels, scenes, on_ice, part, size, MARGIN) for part in held_out)
     return dict(zip(SETS, [moving, *others], strict=True))
 
 
-def _with_shifts(displacement: xr.Dataset) -> Layers:
-    """Load the displacement between the images as a network gets them, ``(pair, 2, H, W)``."""
-    u = displacement.u + displacement.shift_x
-    v = displacement.v + displacement.shift_y
-    return np.stack([u.values, v.values], axis=1, dtype=np.float32)
-
-
+@dataclass(eq=False, repr=False)
 class Samples:
-    """Tiles of `size` pixels a side as pairs and flows.
+    """Tiles as pairs and flows, which are cut on demand."""
 
-    `images` are float32 ``(scene, H, W)`` or ``(scene, C, H, W)``, and `scenes` numbers the two of
-    each pair. `labels` are ``(pair, 2, H, W)`` in pixels, NaN where nothing should be learned. A
-    `margin` of pixels without labels lets a network match ice that leaves the tile.
-    """
-
-    def __init__(
-        self,
-        images: Layers,
-        scenes: Sequence[tuple[int, int]],
-        labels: Layers,
-        tiles: list[Tile],
-        size: int,
-        seed: int = 0,
-        margin: int = 0,
-    ):
-        self.images = torch.from_numpy(images)
-        self.labels = torch.from_numpy(labels)
-        self.scenes = scenes
-        self.tiles = tiles
-        self.size = size
-        self.seed = seed
-        self.margin = margin
+    images: Layers  # float32 (scene, H, W) or (scene, C, H, W)
+    scenes: Sequence[tuple[int, int]]  # the two of each pair
+    labels: Layers  # (pair, 2, H, W), pixels; NaN where nothing should be learned
+    tiles: list[Tile]
+    size: int  # side of a tile, pixels
+    margin: int  # pixels without labels, in which a network can match ice that leaves the tile
 
     def __len__(self) -> int:
         return len(self.tiles)
@@ -150,34 +166,31 @@ class Samples:
             flow = flow + flow.new_tensor([right, down]).view(2, 1, 1)
         return rotate(pair, flow, tile.turns, mirrored)
 
-    def _crop(self, layers: torch.Tensor, tile: Tile, margin: int = 0) -> torch.Tensor:
+    def _crop(self, layers: Layers, tile: Tile, margin: int = 0) -> torch.Tensor:
         """The window of a tile with a margin; NaN outside the frame."""
         height, width = layers.shape[-2:]
         end = self.size + margin
         # Negative padding crops.
-        sides = (margin - tile.column, tile.column + end - width)
-        return F.pad(layers, (*sides, margin - tile.row, tile.row + end - height), value=torch.nan)
+        across = margin - tile.column, tile.column + end - width
+        down = margin - tile.row, tile.row + end - height
+        return F.pad(torch.from_numpy(layers), (*across, *down), value=torch.nan)
 
 
+@dataclass(eq=False, repr=False)
 class MovingSamples(Samples):
-    """Samples that are drawn in proportion to their motion, from which a network learns most.
+    """Samples that are drawn in proportion to their motion, from which a network learns most."""
 
-    Only the length of `reliable` labels ``(pair, H, W)`` counts, because failed matches are long
-    too. All labels are learned. The secondary image moves further by up to `shifts` pixels along
-    each axis, so that the look of a place does not tell its motion.
-    """
+    reliable: Mask  # (pair, H, W); the labels whose length counts, since failed ones are long too
+    chain: Chain  # its further shifts keep the look of a place from telling its motion
+    seed: int
+    card: dict[str, Any]  # for the network that learns from these samples
 
-    def __init__(self, *arguments: Any, reliable: Mask, mirror: bool = True, shifts: int = 0):
-        super().__init__(*arguments)
-        self.mirror = mirror
-        self.shifts = shifts
-        self.card: dict[str, Any] = {}  # for the network that learns from these samples
-
+    def __post_init__(self) -> None:
         @cache
         def weigh(pair: int, row: int, column: int) -> float:
             rows, columns = slice(row, row + self.size), slice(column, column + self.size)
-            length = np.hypot(*self.labels[pair, :, rows, columns].numpy())
-            return float(np.nansum(length * reliable[pair, rows, columns] + MIN_WEIGHT))
+            length = np.hypot(*self.labels[pair, :, rows, columns])
+            return float(np.nansum(length * self.reliable[pair, rows, columns] + MIN_WEIGHT))
 
         self._cumulative_weights = np.cumsum([weigh(*tile[:3]) for tile in self.tiles])
 
@@ -188,9 +201,9 @@ class MovingSamples(Samples):
         for number in numbers:
             rng = np.random.default_rng([self.seed, number])
             position, coin = rng.random(2)
-            shift = rng.integers(-self.shifts, self.shifts + 1, 2).tolist()
+            shift = rng.integers(-self.chain.shifts, self.chain.shifts + 1, 2).tolist()
             index = int(np.searchsorted(weights, position * weights[-1]))
-            samples.append(self._cut(index, self.mirror and coin < 0.5, *shift))
+            samples.append(self._cut(index, self.chain.rotations and coin < 0.5, *shift))
         return tuple(default_collate(samples))
 
 
@@ -209,3 +222,117 @@ def rotate(
     for _ in range(turns % 4):
         flow = torch.stack([flow[1], -flow[0]])
     return pair.contiguous(), flow.contiguous()
+
+
+def list_tiles(
+    scenes: Sequence[tuple[int, int]], glacier: Mask, size: int, split: str, seed: int = 0
+) -> list[Tile]:
+    """List the tiles of `size` pixels that are at least 5 % glacier, for pairs of scene numbers.
+
+    Each window is used in four rotations. For 256 pixels and the outline of the twin of Mer de
+    Glace, this gives 108 tiles per pair and 18,360 for 170 pairs, as in the paper. The list is
+    empty if one of the sets would be.
+    """
+    if size > min(glacier.shape):
+        return []
+    ice = _ice_fractions(glacier, size)
+    windows = [window for window, fraction in ice.items() if fraction >= MIN_ICE]
+    rng = np.random.default_rng(seed)
+    cuts = list(itertools.product(range(len(scenes)), windows, range(TURNS)))
+    if split == "random":
+        # Rounding up, and choosing test before validation, gives the counts of the paper.
+        test = int(np.ceil(len(cuts) * HELD_OUT))
+        validation = int(np.ceil((len(cuts) - test) * HELD_OUT))
+        train = len(cuts) - test - validation
+        names: list[str] = rng.permutation(np.repeat(SETS, (train, validation, test))).tolist()
+    elif split == "space":
+        window_sets = _hold_out_windows(windows, ice, size)
+        names = [window_sets.get(window, "") for _, window, _ in cuts]
+    else:
+        pair_sets = _hold_out_scenes(scenes, rng)
+        names = [pair_sets.get(pair, "") for pair, _, _ in cuts]
+    tiles = [
+        Tile(pair, *window, turns, name)
+        for (pair, window, turns), name in zip(cuts, names, strict=True)
+        if name
+    ]
+    return tiles if {tile.set for tile in tiles} == set(SETS) else []
+
+
+def _list_largest_tiles(
+    scenes: Sequence[tuple[int, int]], glacier: Mask, size: int, split: str, seed: int
+) -> tuple[list[Tile], int]:
+    """List the tiles of the largest side up to `size` that can be split, and add that side."""
+    for side in [*range(size, MIN_TILE_SIZE, -TILE_SIZE_STEP), MIN_TILE_SIZE]:
+        if tiles := list_tiles(scenes, glacier, side, split, seed):
+            break
+    return tiles, side
+
+
+def _ice_fractions(glacier: Mask, size: int) -> dict[Corner, float]:
+    """Glacier fraction of each window; the last row and column of windows touch the edge."""
+    step = max(int(size * TILE_STEP), 1)
+    rows, columns = (
+        sorted({*range(0, side - size + 1, step), side - size}) for side in glacier.shape
+    )
+    return {
+        (row, column): glacier[row : row + size, column : column + size].mean()
+        for row in rows
+        for column in columns
+    }
+
+
+def _hold_out_windows(
+    windows: list[Corner], ice: dict[Corner, float], size: int
+) -> dict[Corner, str]:
+    """Hold out two disjoint windows, and train on those that overlap neither; empty if impossible.
+
+    Among the choices that leave enough training windows, the poorer held-out one has the most ice.
+    """
+    corners = np.array(windows, int).reshape(-1, 2)
+    fraction = np.array([ice[window] for window in windows])
+    disjoint = (np.abs(corners[:, None] - corners[None]) >= size).any(-1)
+    # For every two disjoint windows: the windows that overlap neither of them.
+    counts = disjoint.astype(np.float32)
+    left = np.where(disjoint, counts @ counts, 0)
+    if not left.any():
+        return {}
+    poorer = np.minimum(fraction[:, None], fraction[None])
+    allowed = (left > 0) & (left >= left.max() * MIN_REMAINING_FRACTION)
+    best = np.where(allowed, poorer, -1).argmax()
+    validation, test = np.unravel_index(best, left.shape)
+    if fraction[validation] > fraction[test]:
+        validation, test = test, validation
+    training = disjoint[validation] & disjoint[test]
+    sets = {windows[validation]: "validation", windows[test]: "test"}
+    return sets | {window: "train" for window, free in zip(windows, training, strict=True) if free}
+
+
+def _hold_out_scenes(scenes: Sequence[tuple[int, int]], rng: np.random.Generator) -> dict[int, str]:
+    """Sets of pairs, by the division that fills all sets and trains on most; empty without one."""
+    best: dict[int, str] = {}
+    for _ in range(DIVISIONS):
+        sets = _divide_scenes(scenes, rng)
+        pairs = {
+            number: sets[reference]
+            for number, (reference, secondary) in enumerate(scenes)
+            if sets[reference] == sets[secondary]
+        }
+        trained = list(pairs.values()).count("train")
+        if set(pairs.values()) == set(SETS) and trained > list(best.values()).count("train"):
+            best = pairs
+    return best
+
+
+def _divide_scenes(scenes: Sequence[tuple[int, int]], rng: np.random.Generator) -> dict[int, str]:
+    """Set of each scene; references and secondaries are divided independently."""
+    sets: dict[int, str] = {}
+    for end in (0, 1):
+        order = rng.permutation(sorted({pair[end] for pair in scenes}))
+        held_out = max(len(order) // HELD_OUT_SCENES, 1)
+        train = max(len(order) - 2 * held_out, 0)
+        names = ["test"] * held_out + ["validation"] * held_out + ["train"] * train
+        # A scene that occurs both as a secondary and as a reference keeps its set.
+        for scene, name in zip(order, names, strict=False):
+            sets.setdefault(int(scene), name)
+    return sets

@@ -13,19 +13,20 @@
 Shapes: B batch, C channels, H x W pixels, h x w cells. Flows and positions are (column, row).
 """
 
+import math
 from dataclasses import replace
 
 import torch
 import torch.nn.functional as F
 from torch import nn
 
-from gdiv.pixels.tensors import local_contrast, pixel_grid, sample
+from gdiv.pixels.contrast import LIMIT, SPREAD_FLOOR
 from gdiv.raft.layers import PRESETS, RaftConfig, Update, Upsampling
 
 #: Root mean square of a feature with `cosines`; the costs then have about unit spread.
 FEATURE_SIZE = 0.6
-#: Images are padded to sides divisible by this, which `gdiv.pixels.tensors.blur` needs.
-MIN_PADDED_SIDE = 8
+#: Largest side of the coarse pixels of a blur; images are padded to a multiple of it.
+MAX_COARSENING = 8
 #: Side of the square over which features are centred, cells; half of a small training tile.
 NEARBY = 9
 #: Sigmas of the slopes, cells: the first locates a peak nearby, the second leads to a distant one.
@@ -34,6 +35,10 @@ SIGMAS = (0.8, 2.0)
 DAMPING = 0.2
 #: Makes up for the update gate, which is half open before training.
 GATE = 2.0
+#: A Gaussian is cut off at this many standard deviations.
+BLUR_REACH = 3
+#: Minimum standard deviation of a blur in coarse pixels, so that they resolve the Gaussian.
+MIN_COARSE_WIDTH = 1.5
 
 
 class Raft(nn.Module):
@@ -43,9 +48,8 @@ class Raft(nn.Module):
         super().__init__()
         self.config = config
         inputs = config.channels * len(config.contrast)
-        sizes = (config.narrow, config.stride, config.blocks, config.norm)
-        self.matching = Encoder(inputs, config.features, *sizes)
-        self.context = Encoder(inputs, 2 * config.hidden, *sizes)
+        self.matching = Encoder(inputs, config.features, config)
+        self.context = Encoder(inputs, 2 * config.hidden, config)
         self.update = Update(config)
         self.upsampling = Upsampling(config)
         # This is three times faster for few channels.
@@ -67,7 +71,7 @@ class Raft(nn.Module):
         state, context = self.context(reference).split(config.hidden, dim=1)
         state = torch.tanh(state)
         gates = self.update.prepare(torch.relu(context))
-        flow = costs.no_flow()
+        flow = torch.zeros_like(costs.origin)
         flows = []
         for refinement in range(config.iterations):
             # As in the original, gradients reach earlier refinements through the state only.
@@ -81,7 +85,7 @@ class Raft(nn.Module):
     def _to_contrast(self, image: torch.Tensor) -> torch.Tensor:
         """Pad an image to whole cells of the coarsest level, and compute its local contrast."""
         height, width = image.shape[-2:]
-        side = max(self.config.stride * 2 ** (self.config.levels - 1), MIN_PADDED_SIDE)
+        side = max(self.config.stride * 2 ** (self.config.levels - 1), MAX_COARSENING)
         padded = F.pad(image, (0, -width % side, 0, -height % side), value=float("nan"))
         # Contrast is a difference of large numbers, for which bfloat16 does not suffice.
         with torch.autocast(image.device.type, enabled=False):
@@ -89,15 +93,11 @@ class Raft(nn.Module):
 
 
 class Encoder(nn.Sequential):
-    """Residual blocks from ``(B, inputs, H, W)`` to ``(B, outputs, H / stride, W / stride)``.
+    """Residual blocks from ``(B, inputs, H, W)`` to ``(B, outputs, H / stride, W / stride)``."""
 
-    `RaftConfig` has the sizes.
-    """
-
-    def __init__(
-        self, inputs: int, outputs: int, narrow: int, stride: int, blocks: int, norm: bool
-    ):
-        depth = 3 if stride == 8 else 2
+    def __init__(self, inputs: int, outputs: int, config: RaftConfig):
+        narrow, norm = config.narrow, config.norm
+        depth = 3 if config.stride == 8 else 2
         widths = [narrow, narrow * 3 // 2, narrow * 2][:depth]
         layers: list[nn.Module] = [
             nn.Conv2d(inputs, narrow, 7, 2, 3),
@@ -109,7 +109,7 @@ class Encoder(nn.Sequential):
             # The first convolution has halved the resolution already.
             halves = index > 0
             layers.append(_Residual(previous, width, 2 if halves else 1, norm))
-            layers += [_Residual(width, width, 1, norm) for _ in range(blocks - 1)]
+            layers += [_Residual(width, width, 1, norm) for _ in range(config.blocks - 1)]
             previous = width
         super().__init__(*layers, nn.Conv2d(previous, outputs, 1))
 
@@ -154,7 +154,8 @@ class AllPairsCosts:
     def __init__(self, first: torch.Tensor, second: torch.Tensor, radius: int, levels: int):
         self.radius = radius
         batch, features, rows, columns = first.shape
-        self.shape = (batch, rows, columns)
+        #: Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``.
+        self.origin = _positions(rows, columns, first.device).expand(batch, -1, -1, -1)
         first = first / features**0.5
         # From fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``.
         self.planes: list[torch.Tensor] = []
@@ -164,30 +165,20 @@ class AllPairsCosts:
             products = torch.einsum("bchw,bcij->bhwij", first, coarse)
             self.planes.append(products.reshape(-1, 1, *coarse.shape[2:]).float())
 
-    def _origin(self) -> torch.Tensor:
-        """Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``."""
-        batch, rows, columns = self.shape
-        return pixel_grid(rows, columns, self.planes[0].device).expand(batch, -1, -1, -1)
-
-    def no_flow(self) -> torch.Tensor:
-        """Zero displacement, ``(B, 2, h, w)``."""
-        return torch.zeros_like(self._origin())
-
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
         """Read ``(B, planes (2 radius + 1)^2, h, w)`` around a flow in cells; zero off a plane."""
-        batch, rows, columns = self.shape
-        center = (flow.float() + self._origin()).permute(0, 2, 3, 1).reshape(-1, 2, 1, 1)
+        batch, _, rows, columns = flow.shape
+        center = (flow.float() + self.origin).permute(0, 2, 3, 1).reshape(-1, 2, 1, 1)
         side = 2 * self.radius + 1
-        window = pixel_grid(side, side, flow.device) - self.radius
+        window = _positions(side, side, flow.device) - self.radius
         costs = []
         for level, plane in enumerate(self.planes):
             # Average pooling moves the centres of cells: position p of the finest plane is
             # (p + 0.5) / 2^level - 0.5 of a coarser one.
             coarse_center = center / 2**level + (0.5 / 2**level - 0.5)
-            window_costs = sample(plane, coarse_center, offset=window)
+            window_costs = _sample(plane, coarse_center, window)
             costs.append(window_costs.view(batch, rows, columns, -1))
-        joined = torch.cat(costs, dim=-1) if len(costs) > 1 else costs[0]
-        return joined.permute(0, 3, 1, 2)
+        return torch.cat(costs, dim=-1).permute(0, 3, 1, 2)
 
 
 def local_unit_features(features: torch.Tensor) -> torch.Tensor:
@@ -273,3 +264,63 @@ def _slope_filters(radius: int, levels: int) -> torch.Tensor:
     ]
     window = torch.nn.functional.normalize(torch.stack(filters))
     return torch.kron(torch.eye(levels), window)
+
+
+def local_contrast(image: torch.Tensor, widths: tuple[float, ...]) -> torch.Tensor:
+    """Local contrast ``(B, len(widths) C, H, W)`` for each sigma in pixels; 0 for no data (NaN).
+
+    Unlike in `gdiv.pixels.contrast.local_contrast`, the floor is a fraction of the mean spread,
+    since the median has no smooth gradient.
+    """
+    valid = image.isfinite()
+    count = valid.sum((2, 3), keepdim=True).clamp(min=1)
+    # Without removing the mean first, local variances would be differences of large numbers.
+    total = torch.where(valid, image, 0).sum((2, 3), keepdim=True)
+    centred = torch.where(valid, image - total / count, 0)
+    variance = centred.square().sum((2, 3), keepdim=True) / count
+    centred = centred / (variance + 1e-12).sqrt()
+    weighted = torch.cat([valid.float(), centred, centred**2], dim=1)
+    bands = []
+    for width in widths:
+        weight, mean, square = blur(weighted, width).chunk(3, dim=1)
+        weight = weight.clamp(min=1e-6)
+        mean = mean / weight
+        spread = (square / weight - mean**2).clamp(min=0).sqrt()
+        floor = SPREAD_FLOOR * (valid * spread).sum((2, 3), keepdim=True) / count + 1e-6
+        contrast = ((centred - mean) / (spread + floor)).clamp(-LIMIT, LIMIT)
+        bands.append(torch.where(valid, contrast, 0))
+    return torch.cat(bands, dim=1).contiguous(memory_format=torch.channels_last)
+
+
+def blur(images: torch.Tensor, width: float) -> torch.Tensor:
+    """Blur ``(B, C, H, W)`` with a Gaussian of sigma `width` pixels; zero outside the frame.
+
+    Wide Gaussians are computed on means of up to 8 x 8 pixels, so sides must be divisible by 8.
+    """
+    coarsening = min(MAX_COARSENING, 2 ** int(math.log2(max(width / MIN_COARSE_WIDTH, 1))))
+    coarse = F.avg_pool2d(images.flatten(0, 1)[:, None], coarsening)
+    reach = round(BLUR_REACH * width / coarsening)
+    distance = torch.arange(-reach, reach + 1, device=images.device, dtype=images.dtype)
+    distance = distance * coarsening / width
+    kernel = torch.exp(-0.5 * distance**2)
+    kernel = (kernel / kernel.sum()).view(1, 1, 1, -1)
+    along_rows = F.conv2d(coarse, kernel, padding=(0, reach))
+    blurred = F.conv2d(along_rows, kernel.mT, padding=(reach, 0))
+    if coarsening > 1:
+        blurred = F.interpolate(blurred, scale_factor=coarsening, mode="bilinear")
+    return blurred.view_as(images)
+
+
+def _positions(height: int, width: int, device: torch.device) -> torch.Tensor:
+    """Column and row of each pixel, float32 ``(1, 2, H, W)``."""
+    axes = (torch.arange(side, device=device, dtype=torch.float32) for side in (width, height))
+    return torch.stack(torch.meshgrid(*axes, indexing="xy"))[None]
+
+
+def _sample(images: torch.Tensor, points: torch.Tensor, offset: torch.Tensor) -> torch.Tensor:
+    """Sample ``(B, C, H, W)`` bilinearly at points plus an offset; zero beyond the frame."""
+    size = torch.tensor([images.shape[3], images.shape[2]], device=points.device).view(2, 1, 1)
+    # In torch, the frame's edges are at -1 and 1. Pixel p has its centre at p + 0.5 pixels. The
+    # offset is scaled apart, so that adding an integer to a fraction loses no precision.
+    normalised = (2 * points + 1) / size - 1 + 2 * offset / size
+    return F.grid_sample(images, normalised.movedim(1, -1), align_corners=False)

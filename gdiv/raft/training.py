@@ -29,7 +29,6 @@ from tqdm import tqdm
 
 from gdiv.base.home import expand_home
 from gdiv.pixels.arrays import Series
-from gdiv.pixels.tensors import stays_inside
 from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
 from gdiv.raft.optimiser import Muon, load_checkpoint, read_progress, set_aside, write_checkpoint
 from gdiv.raft.weights import check_runnable
@@ -55,35 +54,16 @@ Batch: TypeAlias = tuple[Any, torch.Tensor]
 
 @dataclass(frozen=True)
 class TrainConfig:
-    """Settings of one training run.
+    """Settings of one training."""
 
-    Attributes
-    ----------
-    steps, batch : int
-        Number of weight updates, and of samples per step.
-    rate : float
-        Largest learning rate, between a linear warm-up and a cosine decay to zero.
-    decay : float
-        Weight decay.
-    clip : float
-        Maximum norm of the gradient; larger gradients are clipped.
-    seed : int
-        Seed of the samples; different seeds give different samples.
-    validate_every : int
-        Steps between validations; 0 for a single one at the end.
-    bf16 : bool
-        Compute the network in bfloat16 on a GPU that supports it natively. All other devices
-        compute in float32.
-    """
-
-    steps: int = 200
-    batch: int = 4
-    rate: float = 2e-4
-    decay: float = 1e-4
-    clip: float = 1.0
-    seed: int = 0
-    validate_every: int = 50
-    bf16: bool = True
+    steps: int = 200  # updates of the weights
+    batch: int = 4  # samples per step
+    rate: float = 2e-4  # largest learning rate, between a linear warm-up and a cosine decay to zero
+    decay: float = 1e-4  # of the weights
+    clip: float = 1.0  # largest norm of the gradient
+    seed: int = 0  # of the samples
+    validate_every: int = 50  # steps; 0 for a single validation at the end
+    bf16: bool = True  # compute in bfloat16 on a GPU that supports it natively
 
 
 def training_config(
@@ -94,7 +74,7 @@ def training_config(
     Parameters
     ----------
     steps, batch, seed : int
-        As in `TrainConfig`.
+        Number of updates, samples per update, and seed of the samples.
     preset : {"narrow", "paper"}, optional
         Preset of the network, which determines the learning rate.
 
@@ -121,7 +101,7 @@ class Training:
         Returns the inputs and the target of a batch from the numbers of its samples. It must be a
         pure function, so that a resumed training draws the same samples as an uninterrupted one.
     config : TrainConfig
-        Settings.
+        From `gdiv.training_config`.
     checkpoint : path, optional
         Safetensors file from which an interrupted training resumes, if its settings, initial
         weights, samples and loss are unchanged. Otherwise that file is kept under another name,
@@ -408,4 +388,8 @@ def valid_pixels(pair: torch.Tensor, flow: torch.Tensor) -> torch.Tensor:
     torch.Tensor of bool, shape (B, H, W)
         True where both images have data and the displacement stays inside the frame.
     """
-    return stays_inside(flow) & pair.isfinite().all(1)
+    height, width = flow.shape[-2:]
+    column = flow[:, 0] + torch.arange(width, device=flow.device)
+    row = flow[:, 1] + torch.arange(height, device=flow.device)[:, None]
+    is_inside = (column >= 0) & (column <= width - 1) & (row >= 0) & (row <= height - 1)
+    return is_inside & pair.isfinite().all(1)

@@ -17,12 +17,11 @@ from gdiv.base.errors import FixableError
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.home import expanding_home
 from gdiv.base.safe_writing import has_mark, write_result
-from gdiv.raft.device import torch_in_float32
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig
 from gdiv.raft.paper_network import Raft
 
-#: Sizes that switch on such layers in a RAFT for single pairs.
+#: Stored sizes that switch on layers which the paper's RAFT no longer has.
 SWITCHES = ("reach", "first_flow", "fine", "errors")
 #: What a user can do instead.
 REMEDY = (
@@ -60,7 +59,6 @@ def save_weights(network: Any, path: str | Path, **card: Any) -> None:
     write_tensors(Path(path), network.state_dict(), metadata)
 
 
-@torch_in_float32()
 @expanding_home
 def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
     """Load a network that `save_weights` wrote.
@@ -107,7 +105,7 @@ def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
         warnings.warn(
             f"gdiv no longer has the layers of the network in {path}, so it cannot predict. Its "
             f"tensors are in state_dict(). To map a glacier, {REMEDY}",
-            stacklevel=4,  # beyond the two decorators
+            stacklevel=3,  # beyond the decorator
         )
     network.card = json.loads(metadata.get("card", "{}"))
     return network.eval(), dict(network.card)
@@ -122,7 +120,7 @@ def _build_network(sizes: dict[str, Any], tensors: dict[str, torch.Tensor]) -> t
         network = JointRaft(JointConfig(**_select_fields(sizes, JointConfig)))
     else:
         network = Raft(RaftConfig(**_select_fields(sizes, RaftConfig)))
-    network.load_state_dict(tensors)
+    network.float().load_state_dict(tensors)  # whatever PyTorch's default type is
     return network
 
 
@@ -157,7 +155,7 @@ class RetiredNetworkError(FixableError, ValueError):
 
 
 class RetiredNetwork(torch.nn.Module):
-    """The `sizes` and the tensors of such a network. They can be read and saved, but not run."""
+    """The `sizes` and tensors of a network whose layers are gone; it can be saved, but not run."""
 
     def __init__(self, sizes: dict[str, Any], tensors: dict[str, torch.Tensor]):
         super().__init__()

@@ -1,10 +1,11 @@
 """Assemble the maps of a stack in a window: the mean, its rates of change, and the years.
 
-The blocks have their motion in pixels per year. `Surface` turns it into velocities on the ground.
+`Blend` interpolates the cells of the blocks to pixels, without a seam. `Surface` turns their pixels
+per year into velocities on the ground, with flags. `Layers` does both for every map.
 """
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -12,6 +13,7 @@ import cv2
 import numpy as np
 import pandas as pd
 import xarray as xr
+from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task, side_by_side
 from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
@@ -20,27 +22,180 @@ from gdiv.maps.standard_errors import speed_error
 from gdiv.maps.trends import fit_trend, middle_years
 from gdiv.maps.years import with_years
 from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.cells import CELL, GROUND, ICE, Numbers, spread
 from gdiv.pixels.sampling import pixel_grid
-from gdiv.pixels.windows import Window, overlap, whole_of, within
+from gdiv.pixels.windows import Window, overlap, shape_of, whole_of, within
 from gdiv.stack.assumptions import Departure
 from gdiv.stack.averaging import Periods
-from gdiv.stack.blending import Blend
 from gdiv.stack.blocks import Blocks
+from gdiv.stack.covers import NEVER
 from gdiv.stack.history import Period
-from gdiv.stack.lakes import NEVER
+from gdiv.stack.layout import HALO, Place
 from gdiv.stack.one_block import Block
 from gdiv.stack.seasons import Span
-from gdiv.stack.slope import SMOOTHING, find_slope, is_uphill
 
-YX = ("y", "x")
+#: Function that gives one value for each cell of a block.
+Values = Callable[[Block], Any]
+
+
+class _Zone(NamedTuple):
+    """The ice or the ground of a block. All but `cells` have one value per pixel."""
+
+    cells: Mask  # (rows, columns)
+    source: Numbers  # position in the enlarged grid of cells
+    target: Numbers  # position in the window
+    coverage: Image  # by cells of the zone
+    profile: Image
+    fade: Image
+
+
+class _Piece:
+    """The pixels of a block in a window, with the work of the interpolation that maps share."""
+
+    def __init__(self, place: Place, block: Block, window: Window) -> None:
+        self.block = block
+        common = overlap(place.window, window)
+        self.source = within(common, place.window)
+        self.target = within(common, window)
+        self.fade = fade_frame(place.frame)[within(common, place.frame)]
+        self.cell_profile = block.cells.average(block.profile)
+        self.zones = list(self._find_zones(shape_of(window)))
+
+    def enlarge(self, grid: Any) -> Image:
+        side = CELL * self.block.findings.factor
+        return np.asarray(cv2.resize(grid.astype(np.float32), None, fx=side, fy=side), np.float32)
+
+    def _find_zones(self, shape: tuple[int, int]) -> Iterator[_Zone]:
+        block = self.block
+        seen, profile = (
+            spread(each, np.ones_like(block.seen), block.findings.factor, block.ice.shape)
+            for each in (block.seen, block.profile)
+        )
+        for zone, pixels in ((GROUND, ~block.ice), (ICE, block.ice)):
+            cells = block.cells.zones == zone
+            coverage = self.enlarge(cells)
+            own = (pixels & (seen > 0))[self.source] & (coverage[self.source] > 0)
+            if own.any():
+                source = _positions(own, self.source, coverage.shape[1])
+                target = _positions(own, self.target, shape[1])
+                shaping = profile[self.source][own]
+                yield _Zone(cells, source, target, coverage.take(source), shaping, self.fade[own])
+
+
+class Blend:
+    """Maps of a window from the blocks that reach into it; NaN far from the ice."""
+
+    def __init__(self, blocks: Iterable[tuple[Place, Block]], window: Window) -> None:
+        self._shape = shape_of(window)
+        self._pieces = [_Piece(place, block, window) for place, block in blocks]
+
+    def numbers(self, values: Values) -> Image:
+        """Map values without a unit."""
+        return self._join(values, is_length=False, shaped=False)
+
+    def mask(self, values: Values) -> Mask:
+        """Map a property that a cell has or lacks."""
+        return self.numbers(values) >= HALF
+
+    def lengths(self, values: Values, shaped: bool = False) -> Image:
+        """Map values in the pixels of each block as pixels of the cube, perhaps along a profile."""
+        return self._join(values, is_length=True, shaped=shaped)
+
+    def vectors(self, values: Values, shaped: bool = False) -> Image:
+        """Map two lengths per cell as (2, H, W)."""
+        right = self.lengths(lambda block: values(block)[:, 0], shaped)
+        down = self.lengths(lambda block: values(block)[:, 1], shaped)
+        return np.stack([right, down])
+
+    def lost(self, season: int) -> Mask:
+        """Find the ice that has turned into water by a season."""
+        votes, weights = np.zeros((2, *self._shape), np.float32)
+        for piece in self._pieces:
+            votes[piece.target] += piece.fade * (piece.block.lost[piece.source] <= season)
+            weights[piece.target] += piece.fade
+        return (votes >= HALF * weights) & (weights > 0)
+
+    def _join(self, values: Values, is_length: bool, shaped: bool) -> Image:
+        total, weights = np.zeros((2, np.prod(self._shape)), np.float32)
+        for piece in self._pieces:
+            block = piece.block
+            own = values(block) / piece.cell_profile if shaped else values(block)
+            grid = block.cells.to_grid(np.float32(own))
+            for zone in piece.zones:
+                pixels = piece.enlarge(np.where(zone.cells, grid, 0)).take(zone.source)
+                pixels /= zone.coverage
+                if shaped:
+                    pixels = pixels * zone.profile
+                if is_length:
+                    pixels *= block.findings.factor
+                known = np.isfinite(pixels)
+                total[zone.target] += zone.fade * np.where(known, pixels, 0)
+                weights[zone.target] += zone.fade * known
+        with np.errstate(invalid="ignore"):
+            return (total / weights).reshape(self._shape)
+
+
+def fade_frame(frame: Window) -> Image:
+    """Weights that fall smoothly to zero across the overlap of two blocks."""
+    steps = (np.arange(1, side + 1) for side in shape_of(frame))
+    rows, columns = (np.minimum(each, each[::-1]).clip(0, 2 * HALO) for each in steps)
+    return np.outer(rows, columns).astype(np.float32) ** 2
+
+
+def _positions(chosen: Mask, window: Window, width: int) -> Numbers:
+    """Flat indices of some pixels of a window, in an image of a given width."""
+    rows, columns = np.nonzero(chosen)
+    return (rows + window[0].start) * width + columns + window[1].start
+
+
+#: Standard deviation of the smoothing of the terrain, m, since ice responds to the slope over
+#: several ice thicknesses.
+SLOPE_WINDOW = 300.0
 #: Sigmas at which SciPy ends the Gaussian that smooths the elevation.
 TRUNCATION = 4
+#: Minimum slope with a well-defined direction, degrees.
+MIN_SLOPE = 3.0
+#: Minimum speed with a well-defined direction, in standard errors.
+MIN_SIGNAL = 3.0
+
+
+def find_slope(elevation: Image, spacing: float) -> Image:
+    """Compute the smoothed rise along rows and columns, (2, H, W); NaN without an elevation."""
+    is_valid = np.isfinite(elevation)
+    sigma = SLOPE_WINDOW / spacing
+    weight = ndimage.gaussian_filter(is_valid.astype(float), sigma)
+    smooth = ndimage.gaussian_filter(np.where(is_valid, elevation, 0.0), sigma)
+    smooth = np.divide(smooth, weight, out=np.full(smooth.shape, np.nan), where=weight > 0)
+    return np.where(is_valid, np.gradient(smooth, spacing), np.nan)
+
+
+def is_uphill(velocity: xr.Dataset, slope: Image) -> xr.DataArray:
+    """Mark pixels that move uphill, where slope and speed both have a well-defined direction.
+
+    `slope` is from `find_slope`. The rows of the velocity must run towards lower ``y``.
+    """
+    down, right = slope
+    steep = np.degrees(np.arctan(np.hypot(down, right))) >= MIN_SLOPE
+    speed = np.hypot(velocity.vx, velocity.vy)
+    # The steepest descent is (-right, down) along the x and y axes of the map.
+    along = velocity.vx * -right + velocity.vy * down
+    return (along < 0) & steep & (speed >= MIN_SIGNAL * velocity.v_error)
+
+
+YX = ("y", "x")
 #: Part of the speed that two standard errors must also exceed for the flag ``uncertain``. The limit
 #: in m/yr alone would flag all of an outlet that is known to a twentieth.
 UNCERTAIN = 0.25
 #: Error of the position of a margin, pixels; it lies anywhere in its pixel, and the error of a cell
 #: is too coarse to show that.
 MISPLACED = 1 / 3
+RESOLUTION = {"units": "m", "long_name": "wavelength of which half the amplitude is kept"}
+CHANGE_ERROR = {"units": "meter/year", "long_name": "uncertainty that the years do not share"}
+#: Units and meaning of each rate.
+RATES = {
+    "v_trend": ("meter/year^2", "linear trend of the speed"),
+    "v_seasonal": ("meter/year", "speed of summer minus that of winter"),
+}
 
 
 class Motion(NamedTuple):
@@ -66,7 +221,7 @@ class Surface:
         self.corner = np.array([window[1].start, window[0].start], np.float32)[:, None, None]
         self._slope = None
         if "elevation" in cube:
-            reach = math.ceil(TRUNCATION * SMOOTHING / spacing) + 1
+            reach = math.ceil(TRUNCATION * SLOPE_WINDOW / spacing) + 1
             wide = overlap(window, whole_of(cube.glacier.shape), reach)
             self._slope = find_slope(_read(cube.elevation, wide), spacing)[:, *within(window, wide)]
 
@@ -118,15 +273,6 @@ def along_paths(velocity: Image, ice: Mask, travel: float, corner: Image) -> Ima
         halfway = np.moveaxis(sampled, -1, 0)
         velocity = np.where(known & np.isfinite(halfway), halfway, velocity)
     return velocity
-
-
-RESOLUTION = {"units": "m", "long_name": "wavelength of which half the amplitude is kept"}
-CHANGE_ERROR = {"units": "meter/year", "long_name": "uncertainty that the years do not share"}
-#: Units and meaning of each rate.
-RATES = {
-    "v_trend": ("meter/year^2", "linear trend of the speed"),
-    "v_seasonal": ("meter/year", "speed of summer minus that of winter"),
-}
 
 
 class Layers:

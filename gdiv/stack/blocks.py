@@ -26,12 +26,12 @@ report = logging.getLogger(__name__).info
 class Part:
     """The input of a block. Dask does not look into it, so only its own task reads its pixels."""
 
-    def __init__(self, scenes: ScreenedCube, ice: Mask, stable: Mask, window: Window) -> None:
+    def __init__(self, scenes: ScreenedCube, window: Window) -> None:
         self.images = cut_window(scenes.images, window)
         self.read = scenes.take(window)
         self.screen = scenes.screen
-        self.ice = ice[window]
-        self.stable = stable[window]
+        self.ice = scenes.ice[window]
+        self.stable = scenes.stable[window]
         self.losses = Losses()  # known after `load`
 
     def load(self) -> tuple[Image, Mask, Mask]:
@@ -48,13 +48,11 @@ class Blocks:
     workers need no access to it.
     """
 
-    def __init__(
-        self, scenes: ScreenedCube, ice: Mask, stable: Mask, problem: Problem, folder: Path | None
-    ) -> None:
-        places = place_blocks(ice, *scenes.images.shape[:2])
+    def __init__(self, scenes: ScreenedCube, problem: Problem, folder: Path | None) -> None:
+        places = place_blocks(scenes.ice, *scenes.images.shape[:2])
         stored = list_blocks(folder) if folder else {}
         work = partial(_solve_missing, problem, set(stored) if folder else None)
-        parts = (Part(scenes, ice, stable, place.window) for place in places)
+        parts = (Part(scenes, place.window) for place in places)
         if len(places) > 1:
             report(f"solving {len(places)} blocks")
         kept: dict[int, Block | Path] = {}

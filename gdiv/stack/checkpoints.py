@@ -1,8 +1,4 @@
-"""Store solved blocks, so that an interrupted stack resumes.
-
-The name of a file is a hash of the block's pixels, masks, options and code. The file holds arrays
-and a JSON description of their nesting, so reading it runs no stored code.
-"""
+"""Store solved blocks, so that an interrupted stack resumes."""
 
 import hashlib
 import json
@@ -45,7 +41,7 @@ UNREADABLE = (OSError, EOFError, BadZipFile, ValueError, KeyError, TypeError, Ru
 
 
 def name_block(problem: Problem, images: Image, ice: Mask, stable: Mask) -> str:
-    """Hash everything that the solution of a block depends on."""
+    """Hash all that the solution of a block depends on: pixels, masks, options and code."""
     options = [np.asarray(value).tolist() for value in problem]
     digest = hashlib.sha256(repr((hash_code(), options, images.shape)).encode())
     for array in (*images, ice, stable):
@@ -54,7 +50,10 @@ def name_block(problem: Problem, images: Image, ice: Mask, stable: Mask) -> str:
 
 
 def write_block(folder: Path, name: str, block: Block) -> Path | None:
-    """Store a block completely and return its file; None on a full disk, which is no error."""
+    """Store a block completely and return its file; None on a full disk, which is no error.
+
+    The file holds arrays and a JSON description of their nesting, so reading runs no stored code.
+    """
     arrays: dict[str, Any] = {}
     layout = json.dumps(_encode(block, arrays))
     try:

@@ -1,25 +1,25 @@
-"""Find the uniform velocity that belongs to the shifts of the scenes, not to the ice.
-
-Ground fixes it, but only the ground that agrees with itself: a neighbouring glacier without an
-outline does not. Without such ground, the stationary layer and the geolocation fix it.
-"""
+"""Find the uniform velocity that belongs to the shifts of the scenes, not to the ice."""
 
 from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
 
-from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Integers, Mask, Series
 from gdiv.pixels.cells import CELL, Cells, pool
 from gdiv.pixels.equations import Equations
 from gdiv.stack.prior import WEIGHTS
 from gdiv.stack.registration import PLACEMENT
-from gdiv.stack.scene_contrast import Integers, Scenes
+from gdiv.stack.scene_contrast import Scenes
 
 
 @dataclass(frozen=True)
 class Drift:
-    """Limits of the ground, and errors of what replaces it."""
+    """Limits of the *drift*: the uniform velocity that belongs to the shifts, not to the ice.
+
+    Ground fixes it, but only the ground that agrees with itself: a neighbouring glacier without an
+    outline does not. Without such ground, the stationary layer and the geolocation fix it.
+    """
 
     #: Fewest cells of ground on which scenes are registered.
     min_ground: int = 100
@@ -82,9 +82,8 @@ def find_rest(
     density = likeness(sample[:, None]).mean(1)
 
     # 2. The geolocation chooses between the peaks of that density, but does not move them.
-    plausible = (1 + ((sample + trend) ** 2).sum(1) / (FREEDOM * trend_error**2)) ** -(
-        FREEDOM / 2 + 1
-    )
+    misfits = ((sample + trend) ** 2).sum(1) / (FREEDOM * trend_error**2)
+    plausible = (1 + misfits) ** -(FREEDOM / 2 + 1)
     best = (density * (plausible + DRIFT.misplaced)).argmax()
     drift = sample[best]
     for _ in range(CLIMBS):

@@ -10,7 +10,6 @@ from itertools import combinations
 from typing import NamedTuple
 
 import numpy as np
-from scipy import ndimage
 
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, PATCH, WINDOW
@@ -283,7 +282,6 @@ class _Search:
 
     def _confirmed(self, differs: Mask, gain: Image, known: Mask) -> Mask:
         """Keep the regions of which a large part is certain, or `known` from another period."""
-        cells = self._cells
-        regions = cells.pick(ndimage.label(cells.to_grid(differs & (gain > EVENTS.likely)))[0])
+        regions = self._cells.label_regions(differs & (gain > EVENTS.likely))
         certain = np.bincount(regions, (gain > EVENTS.certain) | known)
         return (regions > 0) & (certain >= EVENTS.smallest)[regions]

@@ -1,7 +1,4 @@
-"""The velocity of each period of a block, and its cycle, with errors of change.
-
-An error of change leaves out what all periods share, which cancels in their differences.
-"""
+"""The velocity of each period of a block, and its cycle, with errors of change."""
 
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -10,13 +7,13 @@ import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL
+from gdiv.stack.assessment import STAYING
 from gdiv.stack.events import Event
+from gdiv.stack.fitting import CHECK_WINDOW, WINDOW_AREA, Support
 from gdiv.stack.pairing import Pairs
 from gdiv.stack.seasons import Kind, Span
 from gdiv.stack.solver import Solution
 from gdiv.stack.speed_in_time import VARIATION, WHOLE
-from gdiv.stack.stillness import STAYING
-from gdiv.stack.support import CHECK_WINDOW, WINDOW_AREA, Support
 
 
 @dataclass(frozen=True)
@@ -43,7 +40,10 @@ STATING = Stating()
 
 
 class Period(NamedTuple):
-    """Properties of each cell in one period; velocities are in pixels per year."""
+    """Properties of each cell in one period; velocities are in pixels per year.
+
+    Its errors are *errors of change*: they leave out what all periods share.
+    """
 
     speed_factor: Image
     extra: Image  # (cells, 2); velocity of an event
@@ -132,21 +132,7 @@ def trace_history(
     times = (times - np.average(times, weights=seen)) * (seen > 1)
     slope = times / (times @ times) if np.sum(seen > 1) > 1 else 0 * times
     shows_trend = _is_carried(state, slope @ speed_factors)
-    summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)
-    cycle = _rate(state, (timeline.kinds == Kind.CYCLE) + summers)
-    cycle.error[:] = np.hypot(
-        cycle.error, VARIATION.sun_error[speed_factor.is_adrift] / timeline.summer
-    )
-    if (
-        spans[0][0] == spans[0][1] or cycle.mean_error > STATING.roughest
-    ):  # summers alone show no winter
-        cycle.value[:] = np.nan
-    cycle.value[timeline.summer * cycle.value > STATING.stopped * np.hypot(*state.velocity.T)] = (
-        np.nan
-    )
-    for event in events.values():
-        cycle.value[event.measured | event.doubted] = np.nan
-    return History(periods, shows_trend, cycle)
+    return History(periods, shows_trend, _find_cycle(state, events, spans[0][0] < spans[0][1]))
 
 
 def _is_carried(state: Solution, weights: Series) -> bool:
@@ -158,14 +144,22 @@ def _is_carried(state: Solution, weights: Series) -> bool:
     return bool(0 < error < max(STATING.carried * spread, amount / 3))
 
 
-def _rate(state: Solution, weights: Series) -> Rate:
-    """Turn a weighted sum of the modes into a change of the speed."""
-    speed_factor = state.speed_factor
+def _find_cycle(state: Solution, events: dict[Span, Event], has_winters: bool) -> Rate:
+    """Compute the speed of summer minus that of winter, where the scenes carry it."""
+    speed_factor, timeline = state.speed_factor, state.speed_factor.timeline
+    summers = (timeline.kinds == Kind.SUMMER) / len(timeline.seasons) / (1 - timeline.summer)
+    weights = (timeline.kinds == Kind.CYCLE) + summers
     speed = np.hypot(*state.velocity.T) * (1 if _is_carried(state, weights) else np.nan)
-    value, errors = (
-        speed * np.array([speed_factor.amounts @ weights, speed_factor.error(weights)])
-    ).astype("f4")
-    return Rate(value, errors, speed_factor.error_of_mean(weights))
+    value = (speed * (speed_factor.amounts @ weights)).astype(np.float32)
+    error = (speed * speed_factor.error(weights)).astype(np.float32)
+    error[:] = np.hypot(error, VARIATION.sun_error[speed_factor.is_adrift] / timeline.summer)
+    mean_error = speed_factor.error_of_mean(weights)
+    if not has_winters or mean_error > STATING.roughest:
+        value[:] = np.nan
+    value[timeline.summer * value > STATING.stopped * speed] = np.nan
+    for event in events.values():
+        value[event.measured | event.doubted] = np.nan
+    return Rate(value, error, mean_error)
 
 
 def _count_pairs(span: Span, counts: dict[Span, Image]) -> Image:

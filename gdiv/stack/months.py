@@ -1,12 +1,4 @@
-"""The speed within a season, where the ice moves by pixels in a month.
-
-Each short pair is searched for the multiple of the mean field that fits it best, and the speeds of
-the calendar months explain these. That needs stable ground, since the shift of one scene would pass
-for a fast month beside a slow one.
-
-The months average all ice. To find a *spurt*, as in a surge, each place compares the first pairs of
-a season with its last ones.
-"""
+"""The speed within a season, where the ice moves by pixels in a month."""
 
 from calendar import month_abbr
 from dataclasses import dataclass
@@ -16,9 +8,9 @@ import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, WINDOW
+from gdiv.stack.fitting import SUPPORT, WINDOW_AREA
 from gdiv.stack.pairing import ANNUAL, Pair, Pairs, at_most, typical_interval
 from gdiv.stack.solver import Solution
-from gdiv.stack.support import SUPPORT, WINDOW_AREA
 from gdiv.stack.two_layers import FITTED
 
 MONTHS = 12
@@ -44,12 +36,14 @@ class Monthly:
 
 MONTHLY = Monthly()
 #: Speed factors that are tried; they lie a pixel apart in the longest pair.
-SPEED_FACTORS = np.arange(0.2, 2.2, 1 / MONTHLY.longest)
+MONTH_FACTORS = np.arange(0.2, 2.2, 1 / MONTHLY.longest)
 
 
 def measure_months(state: Solution, first: float) -> Series | None:
-    """Return the relative speeds and their errors (2, 12); NaN where the scenes carry none.
+    """Return the relative speed of all ice in each month and its error, (2, 12); NaN if unknown.
 
+    Each short pair is searched for the multiple of the mean field that fits it best. That needs
+    stable ground, since the shift of one scene would pass for a fast month beside a slow one.
     `first` is the part of its calendar year that had passed at the first scene.
     """
     stack, speeds = state.stack, np.hypot(*state.velocity.T)
@@ -62,33 +56,33 @@ def measure_months(state: Solution, first: float) -> Series | None:
     pairs = [
         pair for pair in short if MONTHLY.shortest <= speed * abs(pair.interval) <= MONTHLY.longest
     ]
-    speed_factors = _search(state, pairs, chosen)
+    factors = _search_factors(state, pairs, chosen)
     years, seasons = first + stack.scenes.years, stack.scenes.seasons
-    return _relative(*_fit(speed_factors, years, seasons, speed)) if speed_factors else None
+    return _relative_months(*_fit_months(factors, years, seasons, speed)) if factors else None
 
 
-def _search(state: Solution, pairs: Pairs, chosen: Mask) -> dict[Pair, float]:
+def _search_factors(state: Solution, pairs: Pairs, chosen: Mask) -> dict[Pair, float]:
     """Find the speed factor of each pair that shows one clearly."""
     stack, patches = state.stack, state.stack.cells.patch[chosen]
     scores: dict[Pair, list[float]] = {pair: [] for pair in pairs}
-    for speed_factor in SPEED_FACTORS.tolist():
+    for factor in MONTH_FACTORS.tolist():
         for pair, fit in stack.fit(
-            state.registered, pairs, speed_factor * state.velocity, chosen, FITTED
+            state.registered, pairs, factor * state.velocity, chosen, FITTED
         ):
             scores[pair].append(float(fit.score[patches].mean()))
     found = {}
     for pair, own in scores.items():
         best = int(np.argmax(own))
-        if 0 < best < len(SPEED_FACTORS) - 1 and own[best] > MONTHLY.clear:
+        if 0 < best < len(MONTH_FACTORS) - 1 and own[best] > MONTHLY.clear:
             square, slope, _ = np.polyfit(
-                SPEED_FACTORS[best - 1 : best + 2], own[best - 1 : best + 2], 2
+                MONTH_FACTORS[best - 1 : best + 2], own[best - 1 : best + 2], 2
             )
             found[pair] = -slope / (2 * square)
     return found
 
 
-def _fit(
-    speed_factors: dict[Pair, float], years: Series, seasons: Any, speed: float
+def _fit_months(
+    factors: dict[Pair, float], years: Series, seasons: Any, speed: float
 ) -> tuple[Series, Series]:
     """Fit the speed factor of each month to those of the pairs; add its covariance."""
     whole, part = np.divmod(years[:, None], 1)
@@ -99,22 +93,19 @@ def _fit(
     # Pixels by which each scene is ahead, per unknown with a spread of one.
     leads = np.hstack([MONTHLY.month_spread * spent, MONTHLY.season_spread * passed])
     modes = np.hstack([speed * leads, MONTHLY.scene_error * np.eye(len(years))])
-    rows = np.array([modes[pair.second] - modes[pair.first] for pair in speed_factors])
-    ahead = speed * np.array(
-        [(speed_factor - 1) * pair.interval for pair, speed_factor in speed_factors.items()]
-    )
-    misfit = np.zeros(len(speed_factors))
+    rows = np.array([modes[pair.second] - modes[pair.first] for pair in factors])
+    ahead = speed * np.array([(factor - 1) * pair.interval for pair, factor in factors.items()])
+    misfit = np.zeros(len(factors))
     for _ in range(6):  # false matches lose their weight
         weights = 1 / (MONTHLY.pair_error * (1 + (misfit / MONTHLY.misfit) ** 2)) ** 2
         covariance = np.linalg.inv(rows.T * weights @ rows + np.eye(rows.shape[1]))
         amounts = covariance @ (weights * ahead @ rows)
         misfit = rows @ amounts - ahead
-    return 1 + MONTHLY.month_spread * amounts[:MONTHS], MONTHLY.month_spread**2 * covariance[
-        :MONTHS, :MONTHS
-    ]
+    spread = MONTHLY.month_spread
+    return 1 + spread * amounts[:MONTHS], spread**2 * covariance[:MONTHS, :MONTHS]
 
 
-def _relative(speed_factors: Series, covariance: Series) -> Series:
+def _relative_months(factors: Series, covariance: Series) -> Series:
     """Divide the speeds by their mean; the least certain months leave until the rest is carried."""
     result = np.full((2, MONTHS), np.nan)
     kept = np.arange(MONTHS)
@@ -122,11 +113,8 @@ def _relative(speed_factors: Series, covariance: Series) -> Series:
         centred = np.eye(len(kept)) - 1 / len(kept)
         errors = np.sqrt(np.diag(centred @ covariance[np.ix_(kept, kept)] @ centred))
         if errors.max() < MONTHLY.roughest:
-            result[:, kept] = (
-                speed_factors[kept],
-                np.hypot(errors, MONTHLY.uneven * speed_factors[kept].std()),
-            )
-            return result / speed_factors[kept].mean()
+            result[:, kept] = factors[kept], np.hypot(errors, MONTHLY.uneven * factors[kept].std())
+            return result / factors[kept].mean()
         kept = np.delete(kept, np.diag(covariance)[kept].argmax())
     return result
 
@@ -154,7 +142,7 @@ def describe_months(blocks: list[Series | None]) -> dict[str, Any]:
 
 @dataclass(frozen=True)
 class Spurts:
-    """Limits of the comparison."""
+    """Limits of a *spurt*: the last pairs of a season show another speed than its first ones."""
 
     part: float = 0.4  # of the season at either end, within which a pair must lie
     # Motion of a pair, pixels. Less mixes the two layers; with more, the speeds that are tried lie
@@ -167,7 +155,7 @@ class Spurts:
 
 SPURTS = Spurts()
 #: Multiples of the mean velocity that are tried.
-FACTORS = np.geomspace(0.4, 2.0, 21, dtype=np.float32)
+SPURT_FACTORS = np.geomspace(0.4, 2.0, 21, dtype=np.float32)
 
 
 class Spurt(NamedTuple):
@@ -213,7 +201,9 @@ def _best_factor(state: Solution, pairs: Pairs, chosen: Mask) -> Image:
         fits = stack.fit(state.registered, pairs, factor * state.velocity, chosen, FITTED)
         return np.sum([fit.score for _, fit in fits], 0)[cells.patch] / len(pairs) ** 0.5
 
-    scores = cells.smooth(np.column_stack([score(each) for each in FACTORS]), WINDOW / 2, chosen)
+    scores = cells.smooth(
+        np.column_stack([score(each) for each in SPURT_FACTORS]), WINDOW / 2, chosen
+    )
     motion = np.hypot(*state.velocity.T) * typical_interval(pairs)
     is_clear = chosen & (scores.max(1) > SUPPORT.certain) & (motion > SPURTS.motion[0])
-    return np.where(is_clear, FACTORS[scores.argmax(1)], np.nan)
+    return np.where(is_clear, SPURT_FACTORS[scores.argmax(1)], np.nan)

@@ -1,5 +1,6 @@
 """Solve and assess one block of a stack; `_run_stages` has the stages of the method in order."""
 
+import logging
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -10,41 +11,35 @@ from scipy import ndimage
 
 from gdiv.base.errors import counted
 from gdiv.base.parallel import side_by_side
-from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Integers, Mask, Series
 from gdiv.pixels.cells import CELL, Cells, coarsen
-from gdiv.stack.assessment import Assessment, Measures, assess, measure_solution
-from gdiv.stack.cross_validation import Check, cross_validate
+from gdiv.stack.assessment import (
+    Assessment,
+    Check,
+    Measures,
+    assess,
+    cross_validate,
+    measure_solution,
+)
+from gdiv.stack.covers import NEVER
 from gdiv.stack.events import Event, find_events
-from gdiv.stack.fitting import Stack
+from gdiv.stack.fitting import SUPPORT, Stack, Support
 from gdiv.stack.history import History, trace_history
-from gdiv.stack.lakes import NEVER
 from gdiv.stack.layout import holds_second_search
 from gdiv.stack.months import Spurt, find_spurts, measure_months
 from gdiv.stack.pairing import at_most
 from gdiv.stack.preparation import Prepared, Problem, prepare_block, to_contrast
-from gdiv.stack.reach import (
-    REACH,
-    Plan,
-    adapted,
-    find_start,
-)
-from gdiv.stack.scene_contrast import Integers, Scenes
+from gdiv.stack.reach import REACH, Plan, adapted, find_start
+from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.seasons import Span, Timeline, find_spans
-from gdiv.stack.solver import (
-    Solution,
-    converge,
-    register,
-    report,
-    stable_cells,
-    start_from,
-)
-from gdiv.stack.support import SUPPORT, Support
+from gdiv.stack.solver import Solution, converge, register, stable_cells, start_from
 from gdiv.stack.variances import suspect_drift
 
 #: Part of the ice that must be too fast for the given pixels, if larger ones are to be kept.
 BEYOND = 0.05
 #: Tolerance of the first solution, pixels; it only has to register the scenes.
 ROUGH = 0.2
+report = logging.getLogger(__name__).info
 
 
 class Findings(NamedTuple):

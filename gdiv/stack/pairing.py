@@ -5,12 +5,8 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import numpy as np
-import numpy.typing as npt
 
-from gdiv.pixels.arrays import Mask, Series
-
-#: Number of the season or the terrain model of each scene.
-Labels = npt.NDArray[np.int64]
+from gdiv.pixels.arrays import Integers, Mask, Series
 
 
 class LagClass(NamedTuple):
@@ -87,12 +83,12 @@ def choose_pairs(years: Series, clear: Mask | None = None) -> list[Pair]:
     return pairs
 
 
-def is_crowded(seasons: Labels) -> bool:
+def is_crowded(seasons: Integers) -> bool:
     """Check that the usual season has more scenes than the pairs need."""
     return bool(np.median(np.unique(seasons, return_counts=True)[1]) > PAIRING.crowded)
 
 
-def split_by_terrain(pairs: Pairs, terrains: Labels) -> tuple[Pairs, Pairs]:
+def split_by_terrain(pairs: Pairs, terrains: Integers) -> tuple[Pairs, Pairs]:
     """Separate the pairs that measure motion from those that only tie two terrain models.
 
     A new terrain model displaces thinned ice across the track, which looks like motion. If all

@@ -42,12 +42,12 @@ from gdiv.stack.assumptions import (
 )
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blocks import Blocks, report
+from gdiv.stack.fitting import Settings
 from gdiv.stack.months import describe_months
 from gdiv.stack.pairing import LAG_CLASSES
 from gdiv.stack.preparation import MIN_SIDE, Problem
 from gdiv.stack.screening import ScreenedCube
 from gdiv.stack.seasons import name_part_of_year, to_years
-from gdiv.stack.settings import Settings
 from gdiv.stack.statement import with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
 
@@ -180,14 +180,13 @@ class SolvedStack:
             raise InputError(f"the largest speed must be above 0 m/yr, got {max_speed:g}")
         self._max_speed = max_speed
         self._fill = fill
-        self._ice = cube.glacier.values
-        stable = cube.stable.values if "stable" in cube else np.zeros_like(self._ice)
         with single_blas_thread():
-            scenes = ScreenedCube(cube, self._ice, stable)
+            scenes = ScreenedCube(cube)
+        self._ice = scenes.ice
         #: The scenes that were solved: those of the given cube without empty dates and copies.
         self.cube = cube = scenes.cube
         problem = describe_problem(cube, max_speed, settings)
-        self.blocks = Blocks(scenes, self._ice, stable, problem, folder)
+        self.blocks = Blocks(scenes, problem, folder)
         self.periods = Periods(self.blocks, problem)
         self._attributes = _describe(cube, self.periods, problem, max_speed)
         grounds = [each.moving_ground for each in self.periods.findings]
@@ -259,7 +258,7 @@ def describe_problem(
     dates = pd.DatetimeIndex(cube.time.values)
     spacing = float(cube.attrs["spacing"])
     limit = (max_speed or np.inf) / spacing
-    seasons = name_seasons(dates, _find_latitude(cube))
+    seasons = name_seasons(dates, find_latitude(cube))
     infrared = find_band([str(name) for name in cube.band.values], "nir")
     return Problem(
         years=to_years(dates),
@@ -274,45 +273,37 @@ def describe_problem(
     )
 
 
-def _find_latitude(cube: xr.Dataset) -> float | None:
+def find_latitude(cube: xr.Dataset) -> float | None:
+    """Find the latitude of the middle of a standard cube; None without a CRS."""
     if not (crs := cube.attrs.get("crs")):
         return None
     to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
     return float(to_degrees.transform(float(cube.x.mean()), float(cube.y.mean()))[1])
 
 
-def describe_scenes(cube: xr.Dataset, method: str) -> dict[str, Any]:
-    """Make the attributes that state the scenes of a standard cube."""
-    dates = pd.DatetimeIndex(cube.time.values)
-    is_synthetic = SYNTHETIC_MARK in cube.attrs
+def _describe(
+    cube: xr.Dataset, periods: Periods, problem: Problem, max_speed: float | None
+) -> dict[str, Any]:
+    """Make the attributes that state the scenes, and what was chosen for them."""
+    dates, findings = pd.DatetimeIndex(cube.time.values), periods.findings
     first, last = f"{dates[0]:%Y-%m-%d}", f"{dates[-1]:%Y-%m-%d}"
-    kind = " (synthetic images)" if is_synthetic else ""
+    kind = " (synthetic images)" if SYNTHETIC_MARK in cube.attrs else ""
+    title = f"Surface velocity from a stack of {len(dates)} scenes, {first} to {last}{kind}"
+    part = name_part_of_year(periods.spans, dates, problem.seasons, find_latitude(cube))
+    shares = zip(LAG_CLASSES, periods.lags, strict=True)
+    lags = [f"{lag.name} {100 * share:.0f} %" for lag, share in shares if share >= NAMED]
+    searched = problem.spacing * max(each.searched for each in findings)
     return {
         **CF_ATTRIBUTES,
-        "title": f"Surface velocity from {method} of {len(dates)} scenes, {first} to {last}{kind}",
+        "title": name_part_in(title, part),
         "date_start": first,
         "date_end": last,
         "source": f"gdiv {__version__}",
         "scene_dates": " ".join(dates.strftime("%Y-%m-%d")),
         "relative_orbits": " ".join(str(orbit or "unknown") for orbit in cube.orbit.values),
         **{name: cube.attrs[name] for name in ("sensor", "resampled") if name in cube.attrs},
-        **(MARKS if is_synthetic else {}),
-    }
-
-
-def _describe(
-    cube: xr.Dataset, periods: Periods, problem: Problem, max_speed: float | None
-) -> dict[str, Any]:
-    """Attributes that state the scenes, and what was chosen for them."""
-    findings = periods.findings
-    parts = zip(LAG_CLASSES, periods.lags, strict=True)
-    lags = [f"{lag.name} {100 * part:.0f} %" for lag, part in parts if part >= NAMED]
-    searched = problem.spacing * max(each.searched for each in findings)
-    scenes = describe_scenes(cube, "a stack")
-    dates = pd.DatetimeIndex(cube.time.values)
-    if part := name_part_of_year(periods.spans, dates, problem.seasons, _find_latitude(cube)):
-        scenes |= {PART_OF_YEAR: part, "title": name_part_in(scenes["title"], part)}
-    return scenes | {
+        **(MARKS if SYNTHETIC_MARK in cube.attrs else {}),
+        **({PART_OF_YEAR: part} if part else {}),
         "matcher": STACK,
         "model": problem.settings.list_terms(),
         PERIODS: len(periods.spans),

@@ -1,24 +1,21 @@
-"""Place the scenes on one another: a shift per scene, and a map of false motion per orbit.
-
-A shift that grows with time looks like a uniform velocity. `drift.py` separates
-the two; the steps here leave the trend of the shifts as it is.
-"""
+"""Place the scenes on one another: a shift per scene, and a map of false motion per orbit."""
 
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage, sparse
 from scipy.sparse import csgraph
 
 from gdiv.base.parallel import in_parallel
-from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Integers, Mask, Series
 from gdiv.pixels.cells import CELL, PATCH, Cells, blur, number_cells, pool, spread
 from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.pixels.equations import Equations, block_diagonal, solve_field
 from gdiv.pixels.splines import displace
 from gdiv.stack.pairing import Pair, Pairs
 from gdiv.stack.prior import CURVATURES, SLOPES, differences
-from gdiv.stack.scene_contrast import Integers, Scenes
+from gdiv.stack.scene_contrast import Scenes
 
 #: Shifts between two scenes that are tried, pixels.
 SHIFTS = np.arange(-5.0, 6.0)
@@ -57,6 +54,14 @@ class Placement:
 
 
 PLACEMENT = Placement()
+
+
+class KnownShift(NamedTuple):
+    """Shift of the second scene of a pair against the first, in metres of the map."""
+
+    right: float
+    down: float
+    error: float
 
 
 @dataclass(frozen=True)
@@ -101,6 +106,16 @@ def find_registration(scenes: Scenes, pairs: Pairs, ground: Mask | None) -> Regi
     return registration
 
 
+def place_scenes(
+    scenes: Scenes, pairs: Pairs, ground: Mask | None, known: KnownShift | None
+) -> Registration:
+    """Register on the `ground`; without any, by the `known` shift or on the ice."""
+    if ground is not None or known is None:
+        return find_registration(scenes, pairs, ground)
+    shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
+    return replace(find_registration(scenes, [], None), shifts=shifts)
+
+
 def _trust(pair: Pair) -> float:
     """Weight of a pair; the ice moves little in a short interval."""
     return 1 / (1 + 10 * abs(pair.interval))
@@ -124,10 +139,8 @@ def _find_shifts(scenes: Scenes, pairs: Pairs, target: Mask) -> Series:
         best = np.unravel_index((mean * likely).argmax(), mean.shape)
         distance = np.abs(np.indices(mean.shape) - np.reshape(best, (2, 1, 1))).max(0)
         shift, height = find_peaks(np.where(distance <= 2, mean, 0))
-        return np.append(
-            shift,
-            PLACEMENT.precision * max(float(height) - PLACEMENT.chance, 0) * _trust(pair) ** 0.5,
-        )
+        above_chance = max(float(height) - PLACEMENT.chance, 0)
+        return np.append(shift, PLACEMENT.precision * above_chance * _trust(pair) ** 0.5)
 
     measured = np.reshape(list(in_parallel(measure, pairs)), (-1, 3))
     peaks, precision = measured[:, :2], measured[:, 2]
@@ -136,9 +149,8 @@ def _find_shifts(scenes: Scenes, pairs: Pairs, target: Mask) -> Series:
     for _ in range(6):  # pairs that have locked onto the moving layer lose their weight
         matrix = rows.T * weights @ rows + unit / PLACEMENT.shift_spread**2
         shifts = np.linalg.solve(matrix, rows.T * weights @ peaks)
-        weights = (
-            precision**2 / (1 + ((rows @ shifts - peaks) ** 2).sum(1) / PLACEMENT.misfit**2) ** 2
-        )
+        misfits = ((rows @ shifts - peaks) ** 2).sum(1) / PLACEMENT.misfit**2
+        weights = precision**2 / (1 + misfits) ** 2
     return shifts
 
 
@@ -155,9 +167,8 @@ def _without_motion(scenes: Scenes, shifts: Series) -> Series:
         return np.outer(years, years @ shifts / max(float(years @ years), 1e-12))
 
     def follows(years: Series) -> bool:
-        return bool(
-            np.linalg.norm(explained(years)) > PLACEMENT.implausible * PLACEMENT.shift_spread
-        )
+        limit = PLACEMENT.implausible * PLACEMENT.shift_spread
+        return bool(np.linalg.norm(explained(years)) > limit)
 
     within = _deviations(scenes.years, passes)
     # No pair has joined two orbits, so each may have locked onto another layer.
@@ -200,23 +211,22 @@ def _find_map(scenes: Scenes, pairs: Pairs, known: int, orbit: int, target: Mask
     # Patches that disagree with their surroundings lose their weight.
     weight *= np.exp(-((shifts - ndimage.median_filter(shifts, (7, 7, 1))) ** 2).sum(-1))[..., None]
     floor = 0.01 * weight.mean() + 1e-9
-    return (blur(weight * shifts, PLACEMENT.map_window) + floor * mean) / (
-        blur(weight, PLACEMENT.map_window) + floor
-    )
+    weighted = blur(weight * shifts, PLACEMENT.map_window) + floor * mean
+    return weighted / (blur(weight, PLACEMENT.map_window) + floor)
 
 
 def solve_shifts(scenes: Scenes, offsets: dict[Pair, Equations]) -> Series:
-    """Find the changes of the shifts of the scenes that best explain those of the pairs."""
+    """Find the changes of the scenes' shifts that best explain those of the pairs.
+
+    Their trend stays as it is: it looks like a uniform velocity (see `Drift`).
+    """
     count = len(scenes.years)
-    limited = Equations(
-        np.array([each.limited(PLACEMENT.shift_floor).values for each in offsets.values()])
-    )
+    floor = PLACEMENT.shift_floor
+    limited = Equations(np.array([each.limited(floor).values for each in offsets.values()]))
     unit = np.eye(count)
     rows = sparse.kron(np.array([unit[j] - unit[i] for i, j, *_ in offsets]), np.eye(2), "csr")
-    matrix = (
-        rows.T @ block_diagonal(limited.matrix) @ rows
-        + np.eye(2 * count) / PLACEMENT.shift_spread**2
-    )
+    prior = np.eye(2 * count) / PLACEMENT.shift_spread**2
+    matrix = rows.T @ block_diagonal(limited.matrix) @ rows + prior
     right = rows.T @ limited.right.ravel()
     changes, gauge = np.linalg.solve(matrix, right).reshape(-1, 2), _gauge(scenes)
     return PLACEMENT.damping * (changes - gauge @ np.linalg.lstsq(gauge, changes, rcond=None)[0])

@@ -7,10 +7,9 @@ from typing import NamedTuple
 
 import cv2
 import numpy as np
-import numpy.typing as npt
 
 from gdiv.base.parallel import in_parallel
-from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Integers, Mask, Series
 from gdiv.pixels.cells import coarsen, distance_from
 from gdiv.pixels.contrast import (
     LIMIT,
@@ -22,7 +21,6 @@ from gdiv.pixels.contrast import (
 )
 from gdiv.pixels.splines import spline_coefficients
 
-Integers = npt.NDArray[np.int64]
 #: Sigma of the local contrast, pixels. In broader texture, the two layers overlap up to a larger
 #: motion, and the ice seems faster than it is.
 DETAIL = 1.2

@@ -65,10 +65,12 @@ class Screen(NamedTuple):
 class ScreenedCube:
     """The scenes of a standard cube that measure its ice."""
 
-    def __init__(self, cube: xr.Dataset, ice: Mask, stable: Mask) -> None:
+    def __init__(self, cube: xr.Dataset) -> None:
+        self.ice: Mask = cube.glacier.values
+        self.stable: Mask = cube.stable.values if "stable" in cube else np.zeros_like(self.ice)
         dates = pd.DatetimeIndex(cube.time.values)
         images = cube.reflectance.data
-        has_data, used, first = _inspect(images, to_years(dates), ice, stable)
+        has_data, used, first = _inspect(images, to_years(dates), self.ice, self.stable)
         self._copied = dates[has_data & ~used]
         _require_two_dates(dates[used], self._copied)
         #: The cube of the used scenes.

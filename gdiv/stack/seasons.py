@@ -12,9 +12,8 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.pixels.arrays import Series
+from gdiv.pixels.arrays import Integers, Series
 from gdiv.scenes.season_names import SOUTHERN, WINTER
-from gdiv.stack.scene_contrast import Integers
 
 #: Seasons whose pairs measure a period: two successive ones, or twice the same.
 Span = tuple[int, int]

@@ -13,11 +13,15 @@ scene and place, so cloud and fresh snow need no mask.
 
 The layers are never formed. For a pair, the model implies that one scene is a local weighted sum of
 the other scene and of the mean of the other seasons, each taken both moved and in place
-(`two_layers.py`). The solver minimises what these sums leave unexplained in
-all pairs, plus a prior, by Gauss-Newton steps. `one_block.py` has the stages around these steps.
+(`two_layers.py`). The solver minimises::
+
+    E = sum over pairs and pixels of  w r^2 / noise^2  +  |R V|^2
+
+``r`` is what that sum leaves unexplained, ``w`` the weight of the pair's interval in that place
+(`fitting.py`), and ``R`` the rows of the prior (`prior.py`). `take_step` is one Gauss-Newton step
+of ``V``, the lead, ``s`` and ``o``. `one_block.py` has the stages around these steps.
 """
 
-import logging
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial, reduce
@@ -28,13 +32,22 @@ from gdiv.base.parallel import in_parallel, side_by_side
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, pool
 from gdiv.pixels.equations import Equations, Subspace
-from gdiv.stack import drift
-from gdiv.stack.fitting import Scores, Stack
+from gdiv.stack.drift import (
+    drift_of_seasons,
+    drift_without_ground,
+    error_of_drift,
+    find_rest,
+    gradient_of_ground,
+    gradient_of_layer,
+    little_ground_at_rest,
+    visible_ground,
+)
+from gdiv.stack.fitting import SUPPORT, Scores, Stack, Support, correlate_in_place
 from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
 from gdiv.stack.prior import Prior, favoured_factor, open_fronts, restore_speed
 from gdiv.stack.registration import (
     Registration,
-    find_registration,
+    place_scenes,
     solve_maps,
     solve_shifts,
     trend_of,
@@ -42,16 +55,13 @@ from gdiv.stack.registration import (
 from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH
 from gdiv.stack.seasons import Span, Timeline
-from gdiv.stack.settings import KnownShift
 from gdiv.stack.speed_in_time import Gradient, Nodes, SpeedFactor, measure_gradient
-from gdiv.stack.support import SUPPORT, Support, correlate_in_place
 from gdiv.stack.two_layers import STILL_X, TERMS, Fit
 
 #: Part of the information across a wall that is dropped; the rest keeps a solution.
 RIM = 0.99
 #: Parts of the pairs that threads fit at once. Their number is fixed, so that the sum is the same.
 PARTS = 4
-report = logging.getLogger(__name__).info
 
 
 @dataclass(frozen=True)
@@ -115,7 +125,7 @@ class Solution:
         if self.had_ground:
             return self.at_rest
         little = self.stack.cells.average(self.stack.scenes.stable) > 0
-        return drift.little_ground_at_rest(self.velocity, little, self.stack.interval)
+        return little_ground_at_rest(self.velocity, little, self.stack.interval)
 
     @property
     def front(self) -> Image:
@@ -144,10 +154,9 @@ class Solution:
 
     def velocity_in(self, span: Span) -> Image:
         """Compute the mean velocity of a period."""
-        speed_factor = 1 + self.speed_factor.amounts @ self.speed_factor.timeline.speed_factors(
-            span
-        )
-        return self.velocity * speed_factor.astype(np.float32)[:, None]
+        modes = self.speed_factor.timeline.speed_factors(span)
+        factor = 1 + self.speed_factor.amounts @ modes
+        return self.velocity * factor.astype(np.float32)[:, None]
 
     def fit(self, pairs: Pairs, terms: int) -> Iterator[tuple[Pair, Fit]]:
         """Fit some pairs in all cells."""
@@ -227,53 +236,172 @@ def converge(
     return state
 
 
-def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
-    """Solve the velocity of one period from its own pairs of registered scenes."""
-    stack = Stack(state.stack.scenes, pairs, state.stack.settings)
-    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, scenes, state.speed_factor.nodes)
-    state = replace(
-        state,
-        stack=stack,
-        registered=scenes,
-        velocity=start,
-        speed_factor=speed_factor,
-        heading=0.0,
+def take_step(
+    state: Solution, pairs: Pairs, registers: bool, varies: bool
+) -> tuple[Solution, float]:
+    """Take one Gauss-Newton step of the velocity, and perhaps of registration and speed factor.
+
+    Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
+    registered scenes of the given state.
+    """
+    # 1. Fit all pairs, and let their scores weigh the lag classes.
+    registers &= not state.is_placed
+    evidence = _gather(state, pairs, registers, varies)
+    if state.stack.settings.has_masks:
+        nearby = state.prior.local_speed(state.velocity, 0.0)
+        state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
+
+    # 2. Each group of unknowns takes its own step.
+    before, has_ground = state, bool(state.still_ground.any())
+    (state, system), speed_factor, registration = side_by_side(
+        partial(_improve_velocity, before, evidence),
+        partial(before.speed_factor.improved, evidence.gradients, has_ground),
+        partial(_improve_registration, before, evidence),
     )
-    return converge(state, pairs, registers=False).velocity
+    state = replace(state, speed_factor=speed_factor, registration=registration)
+
+    # 3. Part the uniform velocity from the shifts, and resample the scenes.
+    if registers:
+        state = _remove_drift(state, evidence, system)
+        # The callers of the solver would otherwise keep two earlier copies of all scenes alive.
+        memory = state.registered.give_up()
+        state = replace(state, registered=state.registration.apply(state.stack.scenes, memory))
+
+    in_space = np.hypot(*(state.velocity - before.velocity).T) * system.interval
+    in_time = np.hypot(*state.velocity.T) * (speed_factor.leads - before.speed_factor.leads).std(0)
+    return state, float(np.hypot(in_space, in_time)[state.stack.cells.ice].mean())
 
 
-def place_scenes(
-    scenes: Scenes, pairs: Pairs, ground: Mask | None, known: KnownShift | None
-) -> Registration:
-    """Register on the `ground`; without any, by the `known` shift or on the ice."""
-    if ground is not None or known is None:
-        return find_registration(scenes, pairs, ground)
-    shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
-    return replace(find_registration(scenes, [], None), shifts=shifts)
+def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
+    """Fit the pairs in parts; those of a part share their seasons, and so the means of the rest."""
+    stack = state.stack
+    ordered = sorted([*pairs, *(stack.ties if registers else ())], key=stack.span_of)
+    size = -(-len(ordered) // PARTS)
+    parts = [ordered[first : first + size] for first in range(0, len(ordered), size)]
+    _ = state.registered.splines  # on all threads, rather than by the first that needs them
+    gather = partial(_gather_part, state, registers=registers, varies=varies)
+    return reduce(Evidence.plus, in_parallel(gather, parts))
+
+
+def _gather_part(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
+    """Add the equations of each pair to those of the unknowns that it measures."""
+    stack, cells, orbits = state.stack, state.stack.cells, state.stack.scenes.orbits
+    uniform = Equations.zeros(dtype=float)
+    total = Evidence(
+        lags=[Equations.zeros((cells.count,))] * len(LAG_CLASSES),
+        scores=Scores.zeros(cells),
+        maps=[Equations.zeros((len(cells.patches),))] * len(state.registration.maps),
+        moving=uniform,
+        staying=uniform,
+    )
+    speed = np.hypot(*state.velocity.T)
+    patch_speed = cells.patch_mean(speed)
+    # Ice that was faster in one year would otherwise shift that year's scenes.
+    anchors = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else patch_speed >= 0
+    still = cells.patch_mean(state.still_ground) > 0
+    on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
+    # The edge of a snout retreats along the flow, and at its own rate.
+    weights = (state.weights * (1 - state.front)).astype(np.float32)
+    ties = set(stack.ties)
+    for pair, fit in state.fit(pairs, TERMS if registers or varies else STILL_X):
+        i, j, interval, lag = pair
+        years = abs(interval)
+        if pair not in ties:
+            total.lags[lag] += fit.moving.chain(interval)
+            total.scores.add(pair, fit)
+        if varies and pair not in ties:
+            if still.any():
+                anchor = fit.both.total(still)
+            else:
+                anchor = fit.staying.total(patch_speed * years > STEPS.apart / 2)
+            total.gradients[pair] = measure_gradient(
+                fit.moving, anchor, state.velocity, weights[lag], pair, state.speed_factor.nodes
+            )
+        if not registers:
+            continue
+        total.offsets[pair] = fit.both.total(anchors)
+        total.moving += fit.moving.total(speed * years > STEPS.apart).chain(interval)
+        total.staying += fit.staying.total(patch_speed * years > STEPS.apart).chain(interval)
+        if orbits[i] != orbits[j]:
+            own = fit.both
+            if not separable:  # the moving layer would put the motion of the ice into the map
+                own = own.weighted(on_ground) + fit.staying.weighted(~on_ground)
+            total.maps[orbits[j]] += own
+            total.maps[orbits[i]] += own.chain(-1)
+    return total
+
+
+def _improve_velocity(state: Solution, evidence: Evidence) -> tuple[Solution, System]:
+    """Take the step of the velocity, and let the images choose the weight of the prior."""
+    stack, ice = state.stack, state.stack.cells.ice
+    system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
+    step = restore_speed(stack.cells, system.equations, state.velocity, system.step)
+    equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
+    factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
+    length = np.hypot(*step.T) + 1e-9
+    heading = step / length[:, None]
+    wanted = STEPS.stride + STEPS.longer * (heading * state.heading).sum(1).clip(0)
+    stride = np.clip(STEPS.longest / (length * system.interval), 1, wanted)
+    velocity = (state.velocity + stride[:, None] * step).astype(np.float32)
+    stiffness = float(np.clip(factor, *STEPS.stiffness))
+    return replace(state, velocity=velocity, stiffness=stiffness, heading=heading), system
+
+
+def _improve_registration(state: Solution, evidence: Evidence) -> Registration:
+    """Take the step of the shifts and of the maps, if the evidence has any."""
+    if not evidence.offsets:
+        return state.registration
+    shifts = state.registration.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
+    maps = solve_maps(state.registration.maps, evidence.maps, state.stack.cells)
+    return Registration(shifts, maps)
+
+
+def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:
+    """Move the uniform velocity that is no motion of the ice into the shifts of the scenes."""
+    stack, velocity, registration = state.stack, state.velocity, state.registration
+    trend, trend_error = trend_of(stack.scenes, registration.shifts)
+    at_rest = state.at_rest
+    if at_rest.any():
+        of_seasons = drift_of_seasons(stack.scenes.years, stack.scenes.seasons)
+        geolocation = trend, max(trend_error, of_seasons)
+        at_rest, uniform, error = find_rest(
+            stack.cells, velocity, stable_cells(stack), stack.interval, *geolocation
+        )
+    if at_rest.any():
+        velocity = (velocity - uniform).astype(np.float32)
+    else:
+        anchors = gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
+        if not state.had_ground and (still := state.still_ground).any():
+            anchors += gradient_of_ground(velocity[still], stack.interval)
+        error = error_of_drift(anchors, stack.scenes, trend_error)
+        uniform = drift_without_ground(anchors, trend, trend_error)
+        # The velocity follows a drift where the images are strong, and elsewhere keeps its shape.
+        pulled = system.equations.matrix @ uniform
+        velocity = (velocity - system.solver.solve(pulled.ravel()).reshape(-1, 2)).astype("f4")
+    years = stack.scenes.years - stack.scenes.years.mean()
+    registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
+    return replace(
+        state, registration=registration, velocity=velocity, at_rest=at_rest, misplaced=error
+    )
 
 
 def register(stack: Stack, timeline: Timeline) -> Solution:
     """Begin with registered scenes and no motion."""
     scenes, cells = stack.scenes, stack.cells
-    ground = drift.visible_ground(scenes)
+    ground = visible_ground(scenes)
     known = stack.settings.known_shift if ground is None else None
     registration = place_scenes(scenes, [*stack.pairs, *stack.ties], ground, known)
-    registered = registration.apply(scenes)
     velocity = np.zeros((cells.count, 2), np.float32)
-    at_rest = stable_cells(stack) & (ground is not None)
-    prior = Prior(cells, stack.valley, stack.settings.physics)
-    weights = np.ones((len(LAG_CLASSES), cells.count), np.float32)
-    speed_factor = SpeedFactor.steady(timeline, scenes, Nodes(cells, velocity))
     return Solution(
-        stack,
-        prior,
-        registration,
-        registered,
-        velocity,
-        speed_factor,
-        at_rest,
-        ground is not None,
-        weights,
+        stack=stack,
+        prior=Prior(cells, stack.valley, stack.settings.physics),
+        registration=registration,
+        registered=registration.apply(scenes),
+        velocity=velocity,
+        speed_factor=SpeedFactor.steady(timeline, scenes, Nodes(cells, velocity)),
+        at_rest=stable_cells(stack) & (ground is not None),
+        had_ground=ground is not None,
+        weights=np.ones((len(LAG_CLASSES), cells.count), np.float32),
         misplaced=known.error / scenes.spacing / stack.interval if known else 0.0,
         is_placed=known is not None,
     )
@@ -315,150 +443,16 @@ def _is_chance(state: Solution, start: Image, support: Image) -> Mask:
     return is_far & is_unsupported & (in_place > STEPS.same)
 
 
-def take_step(
-    state: Solution, pairs: Pairs, registers: bool = True, varies: bool = False
-) -> tuple[Solution, float]:
-    """Take one Gauss-Newton step of the velocity, and perhaps of registration and speed factor.
-
-    Also return the mean length of the step on the ice, pixels. A step that `registers` uses up the
-    registered scenes of the given state.
-    """
-    # 1. Fit all pairs, and let their scores weigh the lag classes.
-    registers &= not state.is_placed
-    evidence = _gather(state, pairs, registers, varies)
-    if state.stack.settings.has_masks:
-        nearby = state.prior.local_speed(state.velocity, 0.0)
-        state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
-
-    # 2. Each group of unknowns takes its own step.
-    before, has_ground = state, bool(state.still_ground.any())
-    (state, system), speed_factor, registration = side_by_side(
-        partial(_improve_velocity, before, evidence),
-        partial(before.speed_factor.improved, evidence.gradients, has_ground),
-        partial(_improve_registration, before, evidence),
+def refine(state: Solution, scenes: Scenes, pairs: Pairs, start: Image) -> Image:
+    """Solve the velocity of one period from its own pairs of registered scenes."""
+    stack = Stack(state.stack.scenes, pairs, state.stack.settings)
+    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, scenes, state.speed_factor.nodes)
+    state = replace(
+        state,
+        stack=stack,
+        registered=scenes,
+        velocity=start,
+        speed_factor=speed_factor,
+        heading=0.0,
     )
-    state = replace(state, speed_factor=speed_factor, registration=registration)
-
-    # 3. Part the uniform velocity from the shifts, and resample the scenes.
-    if registers:
-        state = _remove_drift(state, evidence, system)
-        # The callers of the solver would otherwise keep two earlier copies of all scenes alive.
-        memory = state.registered.give_up()
-        state = replace(state, registered=state.registration.apply(state.stack.scenes, memory))
-
-    in_space = np.hypot(*(state.velocity - before.velocity).T) * system.interval
-    in_time = np.hypot(*state.velocity.T) * (speed_factor.leads - before.speed_factor.leads).std(0)
-    return state, float(np.hypot(in_space, in_time)[state.stack.cells.ice].mean())
-
-
-def _improve_registration(state: Solution, evidence: Evidence) -> Registration:
-    """Take the step of the shifts and of the maps, if the evidence has any."""
-    if not evidence.offsets:
-        return state.registration
-    shifts = state.registration.shifts + solve_shifts(state.stack.scenes, evidence.offsets)
-    maps = solve_maps(state.registration.maps, evidence.maps, state.stack.cells)
-    return Registration(shifts, maps)
-
-
-def _improve_velocity(state: Solution, evidence: Evidence) -> tuple[Solution, System]:
-    """Take the step of the velocity, and let the images choose the weight of the prior."""
-    stack, ice = state.stack, state.stack.cells.ice
-    system = System(state, [state.weigh(each, lag) for lag, each in enumerate(evidence.lags)])
-    step = restore_speed(stack.cells, system.equations, state.velocity, system.step)
-    equations, on_ice = system.equations.weighted(ice), system.optimum * ice[:, None]
-    factor = favoured_factor(equations, system.rows, system.solver, on_ice, state.stiffness)
-    length = np.hypot(*step.T) + 1e-9
-    heading = step / length[:, None]
-    wanted = STEPS.stride + STEPS.longer * (heading * state.heading).sum(1).clip(0)
-    stride = np.clip(STEPS.longest / (length * system.interval), 1, wanted)
-    velocity = (state.velocity + stride[:, None] * step).astype(np.float32)
-    stiffness = float(np.clip(factor, *STEPS.stiffness))
-    return replace(state, velocity=velocity, stiffness=stiffness, heading=heading), system
-
-
-def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Solution:
-    """Move the uniform velocity that is no motion of the ice into the shifts of the scenes."""
-    stack, velocity, registration = state.stack, state.velocity, state.registration
-    trend, trend_error = trend_of(stack.scenes, registration.shifts)
-    at_rest = state.at_rest
-    if at_rest.any():
-        of_seasons = drift.drift_of_seasons(stack.scenes.years, stack.scenes.seasons)
-        geolocation = trend, max(trend_error, of_seasons)
-        at_rest, uniform, error = drift.find_rest(
-            stack.cells, velocity, stable_cells(stack), stack.interval, *geolocation
-        )
-    if at_rest.any():
-        velocity = (velocity - uniform).astype(np.float32)
-    else:
-        anchors = drift.gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
-        if not state.had_ground and (still := state.still_ground).any():
-            anchors += drift.gradient_of_ground(velocity[still], stack.interval)
-        error = drift.error_of_drift(anchors, stack.scenes, trend_error)
-        uniform = drift.drift_without_ground(anchors, trend, trend_error)
-        # The velocity follows a drift where the images are strong, and elsewhere keeps its shape.
-        pulled = system.equations.matrix @ uniform
-        velocity = (velocity - system.solver.solve(pulled.ravel()).reshape(-1, 2)).astype("f4")
-    years = stack.scenes.years - stack.scenes.years.mean()
-    registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
-    return replace(
-        state, registration=registration, velocity=velocity, at_rest=at_rest, misplaced=error
-    )
-
-
-def _gather(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
-    """Fit the pairs in parts; those of a part share their seasons, and so the means of the rest."""
-    stack = state.stack
-    ordered = sorted([*pairs, *(stack.ties if registers else ())], key=stack.span_of)
-    size = -(-len(ordered) // PARTS)
-    parts = [ordered[first : first + size] for first in range(0, len(ordered), size)]
-    _ = state.registered.splines  # on all threads, rather than by the first that needs them
-    gather = partial(_gather_part, state, registers=registers, varies=varies)
-    return reduce(Evidence.plus, in_parallel(gather, parts))
-
-
-def _gather_part(state: Solution, pairs: Pairs, registers: bool, varies: bool) -> Evidence:
-    stack, cells, orbits = state.stack, state.stack.cells, state.stack.scenes.orbits
-    uniform = Equations.zeros(dtype=float)
-    total = Evidence(
-        lags=[Equations.zeros((cells.count,))] * len(LAG_CLASSES),
-        scores=Scores.zeros(cells),
-        maps=[Equations.zeros((len(cells.patches),))] * len(state.registration.maps),
-        moving=uniform,
-        staying=uniform,
-    )
-    speed = np.hypot(*state.velocity.T)
-    patch_speed = cells.patch_mean(speed)
-    # Ice that was faster in one year would otherwise shift that year's scenes.
-    anchors = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else patch_speed >= 0
-    still = cells.patch_mean(state.still_ground) > 0
-    on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
-    # The edge of a snout retreats along the flow, and at its own rate.
-    weights = (state.weights * (1 - state.front)).astype(np.float32)
-    ties = set(stack.ties)
-    for pair, fit in state.fit(pairs, TERMS if registers or varies else STILL_X):
-        i, j, interval, lag = pair
-        if pair not in ties:
-            total.lags[lag] += fit.moving.chain(interval)
-            total.scores.add(pair, fit)
-        if varies and pair not in ties:
-            if still.any():
-                anchor = fit.both.total(still)
-            else:
-                anchor = fit.staying.total(patch_speed * abs(interval) > STEPS.apart / 2)
-            total.gradients[pair] = measure_gradient(
-                fit.moving, anchor, state.velocity, weights[lag], pair, state.speed_factor.nodes
-            )
-        if not registers:
-            continue
-        total.offsets[pair] = fit.both.total(anchors)
-        total.moving += fit.moving.total(speed * abs(interval) > STEPS.apart).chain(interval)
-        total.staying += fit.staying.total(patch_speed * abs(interval) > STEPS.apart).chain(
-            interval
-        )
-        if orbits[i] != orbits[j]:
-            own = fit.both
-            if not separable:  # the moving layer would put the motion of the ice into the map
-                own = own.weighted(on_ground) + fit.staying.weighted(~on_ground)
-            total.maps[orbits[j]] += own
-            total.maps[orbits[i]] += own.chain(-1)
-    return total
+    return converge(state, pairs, registers=False).velocity

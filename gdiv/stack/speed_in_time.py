@@ -259,24 +259,15 @@ class SpeedFactor:
         unit, timeline = np.eye(len(self._modes)), self.timeline
         scenes = unit[second] - unit[first]
         seasons = self.scenes.seasons
-        false = np.column_stack(
-            [
-                VARIATION.season_error[not has_ground]
-                * scenes
-                @ (seasons[:, None] == timeline.seasons),
-                VARIATION.sun_error[not has_ground]
-                * scenes
-                @ (self.scenes.years - seasons)
-                / timeline.summer,
-                VARIATION.lag_error * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags],
-            ]
-        )
+        adrift = int(not has_ground)
+        by_season = VARIATION.season_error[adrift] * scenes @ (seasons[:, None] == timeline.seasons)
+        by_sun = VARIATION.sun_error[adrift] * scenes @ (self.scenes.years - seasons)
+        by_lag = VARIATION.lag_error * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags]
+        false = np.column_stack([by_season, by_sun / timeline.summer, by_lag])
         rows = np.column_stack([modes, scenes / speed, false / speed, intervals])
         # The scenes are one more kind; the other false motions and the mean have a spread of one.
         kinds = np.repeat(len(Kind) + np.arange(2), [len(unit), false.shape[1] + 1])
-        lowest = np.append(
-            WHOLE[int(not has_ground)], [VARIATION.scene_error, VARIATION.largest_spread]
-        )
+        lowest = np.append(WHOLE[adrift], [VARIATION.scene_error, VARIATION.largest_spread])
         matrix, right = rows.T * weight @ rows, gradient @ rows
         found = _fit(matrix[None], right[None], np.append(timeline.kinds, kinds), lowest)
         count = len(timeline.kinds)

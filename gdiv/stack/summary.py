@@ -14,7 +14,7 @@ from gdiv.maps.periods import PART_OF_YEAR
 from gdiv.maps.rounding import format_value
 from gdiv.maps.summaries import UNITS, format_ground, summarise_speeds
 from gdiv.maps.years import join_years, upgrade
-from gdiv.stack.cross_validation import FOLDS
+from gdiv.stack.assessment import FOLDS
 
 #: Attributes that a summary repeats, unless they are missing or empty.
 SCENES = ("date_start", "date_end", PART_OF_YEAR, "matcher", "bands", "pairs")

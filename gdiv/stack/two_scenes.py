@@ -14,7 +14,6 @@ from gdiv.maps.export import STORE
 from gdiv.maps.flags import flag_pixels, has_flag
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
 from gdiv.maps.summaries import format_dates
-from gdiv.pixels.arrays import Image
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
 from gdiv.scenes.ground_agreement import Registration, describe_moving_ground, register_quickly
@@ -24,10 +23,10 @@ from gdiv.scenes.rasters import SYNTHETIC_MARK
 from gdiv.scenes.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
 from gdiv.scenes.two_images import ROLES
 from gdiv.stack.assumptions import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
+from gdiv.stack.fitting import Settings
 from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import solve_cube, with_crs_of
-from gdiv.stack.registration import PLACEMENT
-from gdiv.stack.settings import KnownShift, Settings
+from gdiv.stack.registration import PLACEMENT, KnownShift
 
 #: Variables of a pair; the years and the rates of change of a stack need more scenes.
 LAYERS = ["v", "vx", "vy", "v_error", "vx_error", "vy_error", "flags", "resolution"]
@@ -130,9 +129,8 @@ def velocity_from_pair(
     velocity["flags"] = _flag_pair(velocity, doubts)
     notes += [ALL_FLAGGED.format(flag=name) for name, applies in doubts.items() if applies]
 
-    velocity.attrs |= _describe_period(cube, velocity.attrs.get(PART_OF_YEAR, "")) | {
-        "notes": "\n".join(notes)
-    }
+    velocity.attrs |= _describe_period(cube, velocity.attrs.get(PART_OF_YEAR, ""))
+    velocity.attrs["notes"] = "\n".join(notes)
     warn_of_notes(velocity)
     return with_crs_of(restore_order(velocity, cube), cube)
 
@@ -152,14 +150,9 @@ def _find_ground(cube: xr.Dataset) -> Registration | None:
     if "stable" not in cube or not cube.stable.any():
         return None
     images, _ = merge_bands(cube.reflectance.values)
-    reference, secondary = map(_without_repeated_pixels, images)
+    # The blocks of an image that was enlarged would match at whole shifts.
+    reference, secondary = (without_blocks(each, measure_enlargement(each)) for each in images)
     return register_quickly(reference, secondary, cube.stable.values, cube.glacier.values)
-
-
-def _without_repeated_pixels(image: Image) -> Image:
-    """Smooth an image that was enlarged, since its blocks would match at whole shifts."""
-    enlargement = measure_enlargement(image)
-    return without_blocks(image, enlargement) if enlargement > 1 else image
 
 
 def _choose_shift(ground: Registration | None, spacing: float) -> KnownShift | None:

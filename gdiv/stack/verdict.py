@@ -6,9 +6,8 @@ import xarray as xr
 from gdiv.maps.flags import FLAGS, HALF, has_flag, is_trusted
 from gdiv.maps.headline import STILL_KEY
 from gdiv.maps.years import each_year
+from gdiv.stack.assessment import USABLE
 
-#: Part of the ice without a flag below which a map shows no usable motion. Chance confirms less.
-USABLE = 0.1
 MORE_SCENES = "add clear scenes of late summer: more years for slow ice, days apart for fast ice"
 OTHER_PAIR = (
     "add clear scenes for a stack, or choose two under a similar sun: years apart for slow ice, "
