@@ -1,21 +1,19 @@
-"""Match all pairs of a cube."""
+"""Match all pairs of a cube, whole or in blocks."""
 
-import dask
 import numpy as np
 import pandas as pd
 import pytest
 import xarray as xr
-from distributed import Client, LocalCluster
+from distributed import Client
+from texture_pairs import move_texture
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain
-from gdiv.paper import displacement, solve_horn_schunck
+from gdiv.paper import solve_horn_schunck
 from gdiv.paper.displacement import match_pairs
-from gdiv.paper.procedure import _match_quickly as match_quickly
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes import pair_registration, pairs
-from gdiv.twin.truth import read_truth, true_velocity
 
+MODULE = match_pairs.__module__
 REGISTERED = Chain(registration=True)
 
 
@@ -25,16 +23,6 @@ def make_cube(side):
     images = np.stack([texture, np.roll(texture, 2, 1)])
     coords = {"scene": ["a", "b"], "y": np.arange(side), "x": np.arange(side)}
     return xr.Dataset({"reflectance": (("scene", "y", "x"), images)}, coords, {"spacing": 10.0})
-
-
-def test_matching_no_pair_raises_an_error():
-    with pytest.raises(ValueError, match="no pair to match"):
-        match_pairs(xr.Dataset(), pd.DataFrame({"reference": []}), REGISTERED, match_quickly)
-
-
-def test_scenes_that_are_too_small_are_rejected():
-    with pytest.raises(ValueError, match="at least 12 pixels per side"):
-        match_pairs(make_cube(8), make_pair_table(0, 0), REGISTERED, match_quickly)
 
 
 def test_each_pair_has_its_own_scenes_and_shift():
@@ -51,7 +39,7 @@ def test_a_displacement_keeps_the_grid_and_the_synthetic_mark():
     cube = make_cube(24).rio.write_crs(32632).assign_attrs(synthetic="true", written="today")
     scale = xr.full_like(cube.reflectance.isel(scene=0, drop=True), 1.1).chunk()
     cube = cube.assign_coords(map_scale=scale, orbit=("scene", [65, 108]))
-    found = match_pairs(cube, make_pair_table(0, 0), REGISTERED, match_quickly)
+    found = match_pairs(cube, make_pair_table(0, 0), REGISTERED, find_no_motion)
     assert list(found) == ["u", "v", "quality"] and "orbit" not in found.coords
     assert found.attrs == {
         "spacing": 10.0,
@@ -72,8 +60,8 @@ def test_only_the_pixels_within_a_mask_are_matched(monkeypatch, large):
         shapes.append(reference.shape)
         return solve_horn_schunck(reference, secondary)
 
-    monkeypatch.setattr(displacement, "LARGE", large)
-    monkeypatch.setattr(displacement, "BLOCK", 160)
+    monkeypatch.setattr(f"{MODULE}.LARGE", large)
+    monkeypatch.setattr(f"{MODULE}.BLOCK", 160)
     arguments = make_cube(320), make_pair_table(0, 0), REGISTERED, solve
     found = match_pairs(*arguments, within).isel(pair=0).load()
     assert (found.u.notnull() == within).all() and (found.quality.values[~within] == 0).all()
@@ -83,48 +71,70 @@ def test_only_the_pixels_within_a_mask_are_matched(monkeypatch, large):
         match_pairs(*arguments, within[1:])
 
 
-@pytest.fixture(scope="module")
-def matched(twin, twin_cube, glacier):
-    """Cube and pairs of the small twin."""
-    table = pairs.choose_pairs(twin["table"], glacier, [2020, 2021], 2)
-    return twin_cube, pair_registration.register_pairs(twin_cube, table, twin["masks"])
-
-
 @pytest.mark.run
-def test_labels_do_not_depend_on_chunks_or_workers(matched):
-    """Threads, processes and a cluster give identical bits for any chunks."""
-    data, table = matched
+def test_labels_do_not_depend_on_chunks_or_workers():
+    def label(**chunks):
+        return match_pairs(make_cube(96).chunk(chunks), PAIRS, REGISTERED, solve_horn_schunck)
 
-    def labels(**chunks):
-        return match_pairs(data.chunk(chunks), table, REGISTERED, solve_horn_schunck)
-
-    results = [
-        labels(scene=1, y=64, x=50).compute(scheduler="threads", num_workers=2),
-        labels(scene=-1, y=-1, x=-1).compute(scheduler="threads", num_workers=1),
-        labels(scene=2).compute(scheduler="processes", num_workers=2),
-    ]
-    with (
-        LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=":0") as cluster,
-        Client(cluster),
-    ):
-        results.append(labels(scene=3).compute())
-        results.append(
-            match_pairs(data.chunk().persist(), table, REGISTERED, solve_horn_schunck).compute()
-        )
-    assert np.isfinite(results[0].u).any()
-    for name in results[0].data_vars:
-        for other in results[1:]:
-            assert np.array_equal(results[0][name].values, other[name].values, equal_nan=True), name
+    expected = label(scene=1, y=64, x=50).compute(scheduler="threads", num_workers=2)
+    with Client(n_workers=1, threads_per_worker=1, dashboard_address=None):
+        xr.testing.assert_identical(label(scene=2).compute(), expected)
 
 
-def test_matching_is_lazy_and_recovers_the_motion_of_the_ice(matched, twin, twin_folder):
-    data, table = matched
-    chunked = data.assign(reflectance=data.reflectance.variable.chunk({"scene": 1}))
-    with dask.config.set(scheduler=lambda *_, **__: pytest.fail("pixels were read")):
-        lazy = match_pairs(chunked, table, REGISTERED, solve_horn_schunck)
-    found = lazy.isel(pair=[0]).load()
-    dates = str(found.reference_date.values[0]), str(found.secondary_date.values[0])
-    years, ice = found.years.item(), twin["masks"].glacier.values
-    true = true_velocity(read_truth(twin_folder, found), years, dates) * years / found.spacing
-    error = np.hypot(found.u[0] - true.vx, found.v[0] + true.vy).values[ice]
-    assert np.nanmean(error) < 0.5 * np.hypot(true.vx, true.vy).values[ice].mean()
+@pytest.mark.parametrize(("side", "pairs", "message"), [(8, 1, "12 pixels"), (24, 0, "no pair")])
+def test_tiny_scenes_and_an_empty_table_are_refused(side, pairs, message):
+    with pytest.raises(ValueError, match=message):
+        match_pairs(make_cube(side), PAIRS[:pairs], REGISTERED, solve_horn_schunck)
+
+
+SIZE = 600
+PAIRS = make_pair_table(0.4, -0.3)
+
+
+@pytest.fixture(scope="module")
+def scene():
+    """Cube of two images and their motion: the ice moves up to 4 px between stable walls."""
+    rows = np.indices((SIZE, SIZE))[0]
+    u = 4 * np.exp(-(((rows - SIZE / 2) / 90) ** 2))
+    cube = make_cube(SIZE)
+    cube.reflectance[:] = move_texture(np.stack([u + 0.4, 0 * u - 0.3]), size=SIZE)
+    cube.reflectance[0, :30, 200:260] = np.nan
+    return cube.chunk(scene=1, y=256, x=256), u
+
+
+@pytest.fixture
+def small_blocks(monkeypatch):
+    monkeypatch.setattr(f"{MODULE}.LARGE", SIZE * SIZE - 1)
+    monkeypatch.setattr(f"{MODULE}.BLOCK", 256)
+
+
+def find_no_motion(reference, secondary):
+    return np.zeros((2, *reference.shape), np.float32)
+
+
+@pytest.mark.slow
+def test_blocks_give_the_displacement_of_the_whole_pair(scene, small_blocks, monkeypatch):
+    cube, u = scene
+    blocks = match_pairs(cube, PAIRS, REGISTERED, solve_horn_schunck)
+    monkeypatch.setattr(f"{MODULE}.LARGE", SIZE * SIZE)
+    whole = match_pairs(cube, PAIRS, REGISTERED, solve_horn_schunck)
+    assert (len(blocks.chunks["y"]), len(whole.chunks["y"])) == (2, 1)
+    blocks, whole = blocks.to_dataarray().values, whole.to_dataarray().values
+    assert (np.nanpercentile(abs(blocks - whole), 99, axis=(1, 2, 3)) < 0.05).all()
+    assert np.mean(np.isnan(blocks) != np.isnan(whole)) < 2e-3
+    assert np.nanmedian(abs(blocks[0, 0] - u)) < 0.1
+
+
+def test_a_block_reads_only_the_chunks_of_its_window(scene, small_blocks):
+    data, *_ = scene
+    read = []
+
+    def record(chunk, block_id):
+        read.append(block_id[1:])
+        return chunk
+
+    images = data.reflectance.data
+    watched = data.reflectance.copy(data=images.map_blocks(record, meta=images._meta))
+    lazy = match_pairs(data.assign(reflectance=watched), PAIRS, REGISTERED, find_no_motion)
+    lazy.u[0, :256, :256].compute()
+    assert set(read) == {(0, 0), (0, 1), (1, 0), (1, 1)}, "of 3 x 3 chunks"

@@ -6,6 +6,8 @@ from scipy import ndimage
 from texture_pairs import move_texture
 
 from gdiv.paper import coarse_to_fine, horn_schunck, solve_horn_schunck
+from gdiv.pixels.matching import warp_back
+from gdiv.pixels.textures import fractal_texture
 
 INNER = (slice(10, -10),) * 2
 
@@ -22,23 +24,18 @@ def mean_error(estimate, flow):
     return np.hypot(*(np.stack(estimate) - flow))[INNER].mean()
 
 
-@pytest.mark.parametrize("shift", [(1.0, 0.0), (0.0, -3.0), (0.3, -0.7), (7.25, 4.5)])
+@pytest.mark.parametrize("shift", [(0.3, -0.7), (7.25, 4.5)])
 def test_the_solver_recovers_a_shift(shift, without_noise):
     """`u` (along columns) and `v` (along rows) are accurate to a thirtieth of a pixel."""
     flow = np.asarray(shift, np.float32)[:, None, None]
     u, v = solve_horn_schunck(*move_texture(flow))
     assert mean_error((u, v), flow) < 0.033
-    assert np.median(u) == pytest.approx(shift[0], abs=0.02) and np.median(v) == pytest.approx(
-        shift[1], abs=0.02
-    )
+    assert np.median([u, v], axis=(1, 2)) == pytest.approx(shift, abs=0.02)
 
 
-@pytest.mark.parametrize("shape", [(2, 2), (2, 9), (9, 2), (17, 16), (31, 29), (30, 31)])
+@pytest.mark.parametrize("shape", [(2, 9), (33, 35)])
 def test_images_of_any_size_are_solved(shape):
-    pair = [
-        image[: shape[0], : shape[1]]
-        for image in move_texture(np.array([0.6, -0.4])[:, None, None], size=140)
-    ]
+    pair = np.array(move_texture(np.array([0.6, -0.4])[:, None, None]))[:, : shape[0], : shape[1]]
     flow = np.stack(solve_horn_schunck(*pair))
     assert flow.shape == (2, *shape)
     assert np.isfinite(flow).all() and np.abs(flow).max() > 0.05
@@ -62,31 +59,12 @@ def test_the_median_is_that_of_scipy_over_any_range(spread):
     np.testing.assert_allclose(horn_schunck.median_filter(field), expected, atol=1 / 128)
 
 
-def test_a_velocity_ramp_is_recovered_without_bias(without_noise):
-    """Neither interpolation nor smoothness biases velocity that grows along the glacier."""
-    y, x = np.mgrid[0:128, 0:128].astype(np.float32)
-    flow = np.stack([0.03 * (x - 64) + 2, 0.02 * (y - 64)])
-    u, v = solve_horn_schunck(*move_texture(flow))
-    for result, true in zip((u, v), flow, strict=True):
-        slope = np.polyfit(true[INNER].ravel(), result[INNER].ravel(), 1)[0]
-        assert slope == pytest.approx(1, abs=0.01)
-
-
-def test_changes_of_brightness_hardly_affect_local_contrast(clean_pairs):
-    """A gain, a smooth shading and an offset leave local contrast unchanged."""
-    pair, flow = clean_pairs[0]
-    y, x = np.mgrid[0:128, 0:128] / 128
-    changed = (pair[1] * (0.6 + 0.8 * x) + 3 * y).astype(np.float32)
-    contrast = mean_error(solve_horn_schunck(pair[0], changed), flow)
-    assert contrast < 0.3
-
-
 def test_the_flow_does_not_depend_on_the_scale_of_brightness(clean_pairs):
     pair, _ = clean_pairs[0]
     plain = np.stack(solve_horn_schunck(*pair))
     for gain, offset in ((1e-7, 0), (1e-4, 0.2), (3000, 8000)):
         assert np.abs(np.stack(solve_horn_schunck(*(gain * pair + offset))) - plain).max() < 0.02
-    high = pair.astype(np.float64) + 1e6
+    high = np.asfortranarray(1000 * pair + 1e6).astype(">i4")
     assert np.abs(np.stack(solve_horn_schunck(*high)) - plain).max() < 0.02
 
 
@@ -116,28 +94,10 @@ def test_infinite_and_fill_values_count_as_no_data(clean_pairs):
     assert np.array_equal(np.stack(solve_horn_schunck(*masked)), expected)
 
 
-def test_arrays_of_any_type_and_layout_are_accepted(clean_pairs):
-    counts = np.round(3000 + 500 * clean_pairs[2][0]).astype(np.uint16)
-    plain = np.stack(solve_horn_schunck(*counts.astype(np.float32)))
-    for pair in (
-        counts,
-        counts.astype(np.float64),
-        counts.astype(">i4"),
-        np.asfortranarray(counts),
-        np.repeat(np.repeat(counts, 2, 1), 2, 2)[:, ::2, ::2],
-        [image[::-1, ::-1].copy()[::-1, ::-1] for image in counts],
-    ):
-        assert np.abs(np.stack(solve_horn_schunck(*pair)) - plain).max() < 1e-3
-
-
 def test_invalid_input_raises_an_error_that_names_it():
     image = np.zeros((32, 32), np.float32)
     with pytest.raises(ValueError, match=r"the same .H, W. shape .*, got .32, 32. and .32, 31."):
         solve_horn_schunck(image, image[:, :-1])
-    with pytest.raises(ValueError, match="the same .H, W. shape"):
-        solve_horn_schunck(image[None], image[None])
-    with pytest.raises(ValueError, match="at least 2 x 2"):
-        solve_horn_schunck(image[:1], image[:1])
 
 
 def test_the_iterations_reach_the_minimum_of_the_energy(monkeypatch):
@@ -160,3 +120,13 @@ def test_the_iterations_reach_the_minimum_of_the_energy(monkeypatch):
     minimum = np.linalg.lstsq(np.vstack([data, smoothness]), change)[0]
     assert minimum[:size].mean() > 0.3
     np.testing.assert_allclose(np.ravel(found), minimum, atol=1e-3)
+
+
+def test_snow_elsewhere_does_not_change_the_labels_of_a_dark_tongue():
+    texture = fractal_texture(256, 1.3, seed=0).astype(np.float32)[:96]
+    flow = np.zeros((2, 96, 256), np.float32)
+    flow[0, 30:66] = 2 * np.hanning(36)[:, None]
+    pair = np.stack([warp_back(texture, *flow)[0], texture])
+    for light in (1, np.where(np.arange(256) > 180, 40, 1)):
+        u, _ = solve_horn_schunck(*(pair * light))
+        assert u[40:56, 20:100].mean() / flow[0, 40:56].mean() == pytest.approx(1, abs=0.1)

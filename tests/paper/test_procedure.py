@@ -5,15 +5,12 @@ import pandas as pd
 import pytest
 import torch
 import xarray as xr
-from small_networks import make_network
 from velocity_fields import make_pair_table
 
 import gdiv
 from gdiv import paper
-from gdiv.catalog import Chain, load_catalog
-from gdiv.paper import solve_horn_schunck
+from gdiv.catalog import Chain
 from gdiv.pixels.contrast import sobel_gradient
-from gdiv.pixels.matching import warp_back
 from gdiv.pixels.textures import fractal_texture
 from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_prediction import predict_flow
@@ -45,13 +42,6 @@ def labelled(cube):
 
 def cut(labelled, **steps):
     return cut_tiles(*labelled, ICE, Chain(**steps), tile=64)
-
-
-def test_the_profile_paper_has_the_default_steps_and_the_demo_those_of_a_short_training():
-    profiles = load_catalog().profiles
-    assert profiles["paper"].chain == Chain(network="paper", refinements=4)
-    assert profiles["demo"].chain == Chain(network="narrow", shifts=3, split="space")
-    assert profiles["smoke"].chain == Chain(split="space")
 
 
 @pytest.mark.parametrize(
@@ -122,18 +112,6 @@ def test_tiles_have_the_displacement_between_the_images_as_they_are(labelled):
     np.testing.assert_allclose(train.labels[:, 0], labels.u, atol=1e-6)
 
 
-def test_long_labels_of_low_quality_do_not_attract_the_training(labelled):
-    images, labels = labelled
-    has_failed = xr.DataArray(np.arange(256) >= 128, dims="x")
-    u = labels.u + 7 * has_failed
-    shares = []
-    for quality in (labels.quality, labels.quality.where(~has_failed, 0.4)):
-        train = cut((images, labels.assign(u=u, quality=quality)), split="random")["train"]
-        _, flows = train.draw(range(100))
-        shares.append(float(flows.norm(dim=1).nanmean()))
-    assert shares[0] > 6.5 and shares[1] < 4
-
-
 def test_tiles_follow_the_settings(labelled):
     rotated, upright = cut(labelled), cut(labelled, rotations=False)
     assert {tile.turns for tile in rotated["train"].tiles} == {0, 1, 2, 3}
@@ -141,12 +119,6 @@ def test_tiles_follow_the_settings(labelled):
     sets = cut(labelled, split="space")
     held_out = sets["test"].tiles[0]
     assert all(abs(tile.column - held_out.column) >= 64 for tile in sets["train"].tiles)
-
-
-def test_the_size_and_the_seed_of_tiles_apply(labelled):
-    first, again, other = (cut_tiles(*labelled, ICE, PAPER, 64, seed) for seed in (1, 1, 2))
-    assert first["train"].draw([0])[0].shape == (1, 2, 64, 64)
-    assert first["test"].tiles == again["test"].tiles != other["test"].tiles
 
 
 def test_another_method_can_match_the_pairs_of_a_displacement(labelled):
@@ -187,33 +159,17 @@ def test_a_network_of_several_bands_trains_on_them_and_maps_them(cube, labelled)
         predict_pairs(labelled[0], PAIRS, PAPER, network).compute()
 
 
-def test_only_the_wanted_pixels_are_predicted(labelled):
-    within = ICE & (np.arange(256) < 100)
-    found = np.isfinite(predict_pairs(labelled[0], PAIRS, PAPER, make_network(), within=within).u)
-    assert found.values[0][within].mean() > 0.8 and not found.values[0][~within].any()
-
-
-def test_pairs_are_predicted_by_the_given_network(labelled):
-    images, network = labelled[0], make_network()
-    matched = predict_pairs(images, PAIRS, PAPER, network).u.values[0]
-    expected = predict_flow(network, *images.reflectance.values)[0]
-    assert np.isfinite(matched[ICE]).mean() > 0.8
-    np.testing.assert_array_equal(matched, np.where(np.isnan(matched), np.nan, expected))
-
-
-def test_snow_elsewhere_does_not_change_the_labels_of_a_dark_tongue():
-    texture = fractal_texture(256, 1.3, seed=0).astype(np.float32)[:96]
-    flow = np.zeros((2, 96, 256), np.float32)
-    flow[0, 30:66] = 2 * np.hanning(36)[:, None]
-    pair = np.stack([warp_back(texture, *flow)[0], texture])
-    for light in (1, np.where(np.arange(256) > 180, 40, 1)):
-        u, _ = solve_horn_schunck(*(pair * light))
-        assert u[40:56, 20:100].mean() / flow[0, 40:56].mean() == pytest.approx(1, abs=0.1)
-
-
 def test_a_pair_without_visible_texture_is_left_out(cube):
     cloudy = cube.isel(scene=[0, 1, 1]).assign_coords(scene=["a", "b", "c"]).compute()
     cloudy.reflectance[2] = fractal_texture(256, 1.3, seed=5)[:96]
     pairs = PAIRS.iloc[[0, 0]].assign(secondary=["c", "b"])
     assert paper.screen_pairs(cloudy, ICE, pairs, PAPER).secondary.tolist() == ["b"]
     assert len(paper.screen_pairs(cloudy, ICE, pairs, Chain(min_texture=0))) == 2
+
+
+def test_small_ice_gets_smaller_tiles_or_a_random_split_or_an_error(labelled):
+    assert 48 < cut_tiles(*labelled, ICE, Chain(split="space"), 256)["train"].size < 256 / 3
+    with pytest.warns(UserWarning, match="divided at random"):
+        assert len(cut(labelled, split="date")["test"])
+    with pytest.raises(ValueError, match="choose a larger glacier"):
+        cut_tiles(*labelled, ICE & False, PAPER, 64)

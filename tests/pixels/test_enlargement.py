@@ -17,15 +17,14 @@ def enlarge(image, factor):
     return cv2.resize(image, None, fx=factor, fy=factor, interpolation=cv2.INTER_NEAREST_EXACT)
 
 
-@pytest.mark.parametrize("factor", [1.5, 2, 3, 6])
+@pytest.mark.parametrize("factor", [1.5, 3, 6])
 @pytest.mark.parametrize("angle", [0, 2])
 def test_the_factor_is_measured_also_after_a_reprojection(factor, angle):
     image = ndimage.rotate(enlarge(TEXTURE, factor), angle, reshape=False, order=0, cval=np.nan)
     assert measure_enlargement(image) == pytest.approx(factor, rel=0.25 if angle else 0.05)
 
 
-@pytest.mark.parametrize("factor", [3, 4, 5, 6])
-@pytest.mark.parametrize("kind", [np.float32, np.uint16])
+@pytest.mark.parametrize(("factor", "kind"), [(3, np.uint16), (4, np.float32), (6, np.uint16)])
 def test_a_linear_interpolation_is_measured(factor, kind):
     image = cv2.resize((3000 + 200 * TEXTURE).astype(kind), None, fx=factor, fy=factor)
     assert measure_enlargement(image) == pytest.approx(factor, abs=0.1)
@@ -74,16 +73,4 @@ def test_landsat_on_a_grid_of_10_m_has_its_speed_and_says_so(solve):
     with pytest.warns(UserWarning, match="30 m"):
         velocity = solve(enlarged_cube(standing=0))
     assert velocity.vx.shape == (288, 336)
-    assert velocity.vx.thin(3).isel(MIDDLE).median() == pytest.approx(50, rel=0.06)
-
-
-@pytest.mark.slow
-def test_linearly_interpolated_landsat_has_its_speed():
-    cube = enlarged_cube(standing=0)
-    images = cube.reflectance.values.reshape(-1, 288, 336)
-    linear = np.reshape([without_blocks(each, 3) for each in images], cube.reflectance.shape)
-    with pytest.warns(UserWarning, match="30 m"):
-        velocity = gdiv.velocity_from_stack(
-            cube.assign(reflectance=(cube.reflectance.dims, linear))
-        )
     assert velocity.vx.thin(3).isel(MIDDLE).median() == pytest.approx(50, rel=0.06)

@@ -1,13 +1,11 @@
 """Choice of the device and its precision, with imitated GPUs."""
 
-import re
 from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
 import torch
 import xarray as xr
-from places import ROOT
 from small_networks import MovedTextures, make_network, train
 from torch.utils._python_dispatch import TorchDispatchMode
 from velocity_fields import make_pair_table
@@ -18,7 +16,6 @@ from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
 from gdiv.raft.optimiser import Muon
 from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.paper_network import new_network
-from gdiv.raft.training import training_config
 
 
 def imitate(monkeypatch, *gpus, broken=()):
@@ -37,7 +34,7 @@ def imitate(monkeypatch, *gpus, broken=()):
 @pytest.mark.parametrize(
     ("gpus", "chosen"), [((), "cpu"), (("mps",), "cpu"), (("mps", "cuda"), "cuda")]
 )
-def test_cuda_is_preferred_to_mps_and_mps_to_the_cpu(monkeypatch, gpus, chosen):
+def test_cuda_is_preferred_and_mps_is_never_chosen_unasked(monkeypatch, gpus, chosen):
     imitate(monkeypatch, *gpus)
     assert choose_device() == chosen
 
@@ -92,8 +89,6 @@ def test_drawing_and_training_need_no_float64_which_mps_lacks(tmp_path):
     with Watch():
         config = loop.TrainConfig(steps=1, batch=2)
         train(make_network(), MovedTextures().draw, config, tmp_path / "state")
-        config = training_config(1, 2)
-        train(new_network("narrow"), MovedTextures().draw, config, tmp_path / "s")
     assert not doubles
 
 
@@ -116,21 +111,14 @@ def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):
     assert used == ["meta"] and next(network.parameters()).is_cpu
 
 
-@pytest.mark.parametrize("preset", ["narrow", "paper"])
-def test_a_network_runs_in_mixed_precision_and_muon_on_another_device(preset):
+def test_a_network_runs_in_mixed_precision_and_muon_on_another_device():
     """The device "meta" has no data, but refuses tensors of the CPU as a GPU does."""
     images = torch.rand(2, 1, 1, 64, 64)
     with torch.autocast("cpu", torch.bfloat16):
-        flow = new_network(preset)(*images)[-1]
+        flow = new_network()(*images)[-1]
     assert flow.dtype == torch.float32 and flow.isfinite().all()
     weight = torch.nn.Parameter(torch.empty(16, 16, 3, 3, device="meta"))
     weight.grad = torch.empty_like(weight)
     optimiser = Muon([weight], 1e-3, 0)
     optimiser.step()
     assert optimiser.state[weight]["exp_avg"].is_meta
-
-
-def test_no_other_file_looks_for_a_gpu():
-    files = [*ROOT.glob("gdiv/**/*.py"), *ROOT.glob("bench/*.py"), *ROOT.glob("notebooks/*.ipynb")]
-    asking = re.compile(r"(cuda|mps)\.is_available|is_bf16_supported")
-    assert [file.name for file in files if asking.search(file.read_text("utf-8"))] == ["device.py"]

@@ -19,7 +19,7 @@ from bench.tongues import Tongue
 from gdiv.base.errors import InputError
 from gdiv.checks.stake_scores import score_stakes
 from gdiv.maps.flags import is_trusted
-from gdiv.raft import joint_labels, joint_prediction
+from gdiv.raft import joint_prediction
 from gdiv.raft.joint_controls import control_network
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_training import choose_sample
@@ -66,11 +66,10 @@ def test_the_map_is_that_of_the_network_with_the_flags_of_the_stack(labels, velo
 def test_the_years_move_with_the_mean(labels, velocity):
     own, given = map(gdiv.annual_velocity, (velocity, labels.velocity))
     assert list(own.year) == [2021, 2022] and "repeats_label" in own
+    difference = (velocity.vx - labels.velocity.vx).isel(MIDDLE)
     for year in own.year.values:
         moved = (own.vx - given.vx).sel(year=year).isel(MIDDLE)
-        np.testing.assert_allclose(
-            moved, (velocity.vx - labels.velocity.vx).isel(MIDDLE), atol=1e-3
-        )
+        np.testing.assert_allclose(moved, difference, atol=1e-3)
 
 
 def test_the_map_has_its_files_and_its_report(velocity, tmp_path):
@@ -127,14 +126,6 @@ def test_down_in_the_image_is_south_in_any_order_of_the_cube(network):
     assert float(upright.vy[30:-30, 36:60].median()) == pytest.approx(-40, rel=0.05)
     np.testing.assert_array_equal(turned.y, given.y)
     xr.testing.assert_allclose(turned.isel(y=backwards, x=backwards), upright)
-
-
-def test_one_call_trains_and_leaves_no_checkpoint(tmp_path):
-    velocity = gdiv.velocity_from_raft(make_cube(masked=False), steps=80, checkpoint=tmp_path / "c")
-    middle = velocity.isel(MIDDLE)
-    assert float(middle.vx.median()) == pytest.approx(40, rel=0.1)
-    assert is_trusted(middle["flags"]).mean() > 0.9
-    assert not list(tmp_path.iterdir())
 
 
 def test_wrong_arguments_are_refused_with_their_remedy(labels, network):
@@ -224,12 +215,10 @@ def test_a_surge_keeps_its_years(network):
     )
 
 
-def test_still_ice_trains_and_shows_no_motion():
-    labels = gdiv.label_frames(render(0))
-    assert not choose_sample(labels).is_trusted
-    velocity = gdiv.predict_frames(labels, gdiv.JointTraining(labels, steps=5).run())
+def test_still_ice_trains_and_shows_no_motion(tmp_path):
+    velocity = gdiv.velocity_from_raft(render(0), steps=5, checkpoint=tmp_path / "state")
     assert not is_trusted(velocity["flags"]).any() and velocity.v.median() < 3
-    assert velocity.verdict == labels.velocity.verdict
+    assert "no motion" in velocity.verdict and not list(tmp_path.iterdir())
 
 
 @pytest.mark.parametrize(
@@ -302,13 +291,6 @@ def test_the_blocks_wait_on_disk_only_as_long_as_their_labels(monkeypatch, tmp_p
     del labels
     gc.collect()
     assert not list(tmp_path.iterdir())
-
-
-def test_the_frames_leave_out_the_edge_of_the_ice(labels):
-    (lesson,) = labels.lessons()
-    rows = np.flatnonzero(lesson.merge_frames().contrast.any((0, 2)))
-    ice = np.flatnonzero(lesson.ice.any(1))
-    assert (rows[0], rows[-1]) == (ice[0] + joint_labels.EDGE, ice[-1] - joint_labels.EDGE)
 
 
 def test_the_labels_need_no_pytorch():

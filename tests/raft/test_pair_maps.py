@@ -93,6 +93,7 @@ def test_the_map_is_on_the_ice_of_the_given_grid_and_can_be_exported(exact, tmp_
         assert float(written.median()) == pytest.approx(20, abs=0.3)
 
 
+@pytest.mark.slow
 def test_the_near_infrared_is_matched_and_a_cloudy_scene_is_left_out(exact):
     cube = make_cube([*SUMMERS, "2021-08-20"])
     cube.nir[3] = make_cube(SUMMERS[:1], seed=3).nir.values[0]
@@ -101,6 +102,7 @@ def test_the_near_infrared_is_matched_and_a_cloudy_scene_is_left_out(exact):
     assert median(velocity) == pytest.approx([20, -10], abs=0.3) and velocity["count"].max() == 2
 
 
+@pytest.mark.slow
 def test_a_copied_scene_does_not_slow_the_map(exact):
     cube = make_cube([*SUMMERS, "2022-08-01"])
     cube.nir[3] = cube.nir.values[2]
@@ -109,6 +111,7 @@ def test_a_copied_scene_does_not_slow_the_map(exact):
     assert median(velocity) == pytest.approx([20, -10], abs=0.3)
 
 
+@pytest.mark.slow
 def test_the_steps_of_the_training_travel_with_the_weights(tmp_path):
     gdiv.save_weights(learn(Chain(filter="none", mask="after"), 1), tmp_path / "w", data="mine")
     network, card = gdiv.load_weights(tmp_path / "w")

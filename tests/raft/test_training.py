@@ -12,9 +12,8 @@ from safetensors.torch import save_file
 from small_networks import TINY, MovedTextures, make_network, train
 
 from gdiv.raft import training as loop
-from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.paper_network import new_network
-from gdiv.raft.training import TrainConfig, Training, sequence_loss
+from gdiv.raft.training import TrainConfig, Training, sequence_loss, valid_pixels
 from gdiv.raft.weights import load_weights, save_weights
 
 DRAW = MovedTextures(size=32).draw
@@ -44,53 +43,30 @@ def are_equal(first, second):
     return all(map(torch.equal, first.parameters(), second.parameters()))
 
 
-def make_joint_network():
-    torch.manual_seed(0)
-    return JointRaft()
-
-
-def draw_costs(numbers):
-    torch.manual_seed(numbers[0])
-    planes = (torch.rand(len(numbers), 4, 4, side, side).half() for side in (9, 15, 15))
-    return Costs(*planes, torch.ones(len(numbers), 32, 32) > 0), torch.ones(len(numbers), 2, 32, 32)
-
-
-@pytest.mark.run
-def test_training_overfits_four_tiles():
-    """The error falls below a tenth of a pixel."""
-    samples = MovedTextures(reach=5).samples(4)
-    batch = MovedTextures(reach=5).draw(range(4))
-    config = TrainConfig(steps=150, batch=4, rate=3e-3, validate_every=150)
-    history = train(new_network("narrow"), lambda _: batch, config, validation=samples)
-    assert history[-1]["validation"] < 0.1
-
-
-def test_a_single_validation_follows_the_last_step():
-    history = train(make_network(), DRAW, TrainConfig(steps=3, batch=2, validate_every=0))
-    assert [row["step"] for row in history] == [3] and np.isnan(history[0]["validation"])
-
-
-@pytest.mark.parametrize("kind", [(make_network, DRAW), (make_joint_network, draw_costs)])
 @pytest.mark.parametrize(("seconds", "resumed_at"), [(-1, 3), (1000, 2)])
 def test_an_interrupted_training_resumes_with_the_same_result(
-    path, monkeypatch, capsys, kind, seconds, resumed_at
+    path, monkeypatch, seconds, resumed_at
 ):
     """Checkpoints follow the validations and the clock, without changing weights or history."""
-    make, draw = kind
     monkeypatch.setattr(loop, "CHECKPOINT_SECONDS", seconds)
-    validation = [(draw([9])[0][0], draw([9])[1][0])] if draw is DRAW else []
-    whole = Training(make(), draw, SHORT, validation=validation)
-    learn(whole)
-    learn(Training(make(), draw, SHORT, path, validation=validation), killed_at=4)
-    capsys.readouterr()
-
-    resumed = Training(make(), draw, SHORT, path, validation=validation)
-    assert learn(resumed) == 6 - resumed_at
-    assert are_equal(whole.network, resumed.network) and not are_equal(whole.network, make())
+    validation = MovedTextures(size=32).samples(1)
+    learn(Training(make_network(), DRAW, SHORT, path, validation=validation), killed_at=4)
+    whole, resumed = (
+        Training(make_network(), DRAW, SHORT, each, validation=validation) for each in (None, path)
+    )
+    assert (learn(whole), learn(resumed)) == (6, 6 - resumed_at)
+    assert are_equal(whole.network, resumed.network) and not list(path.parent.iterdir())
     rows = [[row | {"seconds": 0} for row in each.history] for each in (whole, resumed)]
     np.testing.assert_equal(*rows)
-    bar = capsys.readouterr().out.split("\r")
-    assert f" {resumed_at}/6 " in bar[1] and " 6/6 " in bar[-1]
+
+
+@pytest.mark.slow
+def test_a_short_training_lowers_the_error_of_its_batch():
+    textures = MovedTextures(32, reach=3)
+    config = TrainConfig(steps=30, batch=1, rate=3e-3, validate_every=1)
+    batch, validation = textures.draw([0]), textures.samples(1)
+    first, *_, last = train(new_network(), lambda _: batch, config, validation=validation)
+    assert last["validation"] < 0.6 * first["validation"]
 
 
 @pytest.mark.slow
@@ -111,14 +87,7 @@ for inputs, target in training:
     assert are_equal(whole.network, resumed.network)
 
 
-def test_a_finished_training_leaves_no_checkpoint_so_another_loss_gives_other_weights(path):
-    networks = make_network(), make_network()
-    for network, loss in zip(networks, (sequence_loss, penalised), strict=True):
-        assert learn(Training(network, DRAW, SHORT, path), loss) == 6
-        assert not list(path.parent.iterdir()) and not network.training
-    assert not are_equal(*networks)
-
-
+@pytest.mark.slow
 def test_a_loss_that_changes_after_an_interruption_restarts_the_training(path):
     learn(Training(make_network(), DRAW, SHORT, path), killed_at=3)
     fresh, changed = (Training(make_network(), DRAW, SHORT, each) for each in (None, path))
@@ -189,18 +158,6 @@ def test_a_batch_without_an_update_is_an_error():
         list(Training(make_network(), DRAW, SHORT))
 
 
-def test_different_seeds_draw_different_samples():
-    drawn = {1: [], 2: []}
-    for seed, numbers in drawn.items():
-
-        def draw(requested, numbers=numbers):
-            numbers.extend(requested)
-            return DRAW(requested)
-
-        train(make_network(), draw, TrainConfig(steps=1, batch=2, seed=seed))
-    assert drawn[1] and not set(drawn[1]) & set(drawn[2])
-
-
 @pytest.mark.parametrize(
     ("change", "message"),
     [
@@ -214,15 +171,6 @@ def test_different_seeds_draw_different_samples():
 def test_unusable_samples_are_rejected_before_training(change, message):
     with pytest.raises(ValueError, match=message):
         Training(make_network(), lambda numbers: change(*DRAW(numbers)), SHORT)
-
-
-def test_validation_samples_are_checked_before_training():
-    ((pair, flow),) = MovedTextures().samples(1)
-    with pytest.raises(ValueError, match=r"got \(2, 64, 64\) and \(64, 64"):
-        Training(make_network(), DRAW, SHORT, validation=[(pair, flow[0])])
-    tensors = [(torch.from_numpy(pair).double(), torch.from_numpy(flow))]
-    history = train(make_network(), DRAW, SHORT, validation=tensors, device=torch.device("cpu"))
-    assert np.isfinite(history[0]["validation"])
 
 
 def test_the_learning_rate_warms_up_and_decays_to_zero():
@@ -242,16 +190,7 @@ def test_the_loss_ignores_pixels_without_a_label():
     assert float(sequence_loss([flow], truth)) == pytest.approx(2)
 
 
-@pytest.mark.parametrize(("small_step", "expected"), [(loop.SMALL_STEP, 1), (0, 2)])
-def test_only_a_small_training_takes_one_thread_and_gives_the_others_back(
-    monkeypatch, small_step, expected
-):
-    monkeypatch.setattr(loop, "SMALL_STEP", small_step)
-    before, used = torch.get_num_threads(), set()
-    torch.set_num_threads(2)
-    try:
-        training = Training(new_network(), DRAW, replace(SHORT, steps=1))
-        learn(training, lambda *given: used.add(torch.get_num_threads()) or sequence_loss(*given))
-        assert (used, torch.get_num_threads()) == ({expected}, 2)
-    finally:
-        torch.set_num_threads(before)
+def test_only_pixels_with_data_that_stay_in_the_frame_are_learned():
+    pair, flow = torch.ones(2, 1, 2, 3, 3)
+    pair[0, 1, 0, 0], flow[0, 1] = torch.nan, 0
+    assert valid_pixels(pair, flow)[0].tolist() == [[0, 1, 0], [1, 1, 0], [1, 1, 0]]

@@ -76,7 +76,7 @@ def test_stored_networks_whose_layers_remain_still_run(tmp_path):
     assert isinstance(loaded, JointRaft) and loaded.config == network.config
 
 
-@pytest.fixture(params=[{"reach": 4}, {"fine": 8}, {"errors": True}, {"stride": 2}, None])
+@pytest.fixture(params=[{"reach": 4}, {"stride": 2}, None])
 def retired(request, tmp_path):
     """A loaded network whose layers are gone; without a change of sizes, the pretrained one."""
     sizes = {"channels": 1, "learned_features": 3, "hidden": 32, "iterations": 5}

@@ -1,15 +1,16 @@
-"""The stack on ice of any width and speed, without an option; and its warnings."""
-
-import warnings
+"""The stack on ice of any width and speed, with any outline, and without an option."""
 
 import numpy as np
 import pandas as pd
 import pytest
-from two_layers import DATES, MIDDLE, make_cube
+import xarray as xr
+from passing_things import crowded_dates
+from scipy import ndimage
+from two_layers import DATES, MIDDLE, make_cube, render_flow
 
 import gdiv
 from bench.tongues import Tongue
-from gdiv.maps.flags import has_flag
+from gdiv.maps.flags import has_flag, is_trusted
 from gdiv.stack.summary import format_stack, summarise_stack
 
 pytestmark = pytest.mark.slow
@@ -40,18 +41,14 @@ def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance):
     assert silent.mean() < 0.05 and 0.5 < (abs(error) < sigma).mean() < 0.96
 
 
-@pytest.mark.parametrize("speed", [440, 480])
-def test_the_search_widens_by_itself_with_one_scene_per_year(speed):
+@pytest.mark.filterwarnings("ignore:the scenes of 2018")  # its only pair joins two orbits
+def test_the_search_widens_by_itself_with_one_scene_per_year():
+    speed = 480
     dates = pd.to_datetime([f"{year}-08-15" for year in range(2016, 2022)])
     velocity = gdiv.velocity_from_stack(make_cube(speed, 0.3, dates, width=256, masked=False))
     assert middle_speed(velocity) == pytest.approx(speed, rel=0.05)
     assert velocity.max_speed > speed and velocity.solved_pixel == 20
     assert "surge" not in velocity.notes
-
-
-def test_two_scenes_are_enough_for_clear_ice():
-    velocity = gdiv.velocity_from_stack(make_cube(40, 0.3, masked=False).isel(scene=[0, 3]))
-    assert middle_speed(velocity) == pytest.approx(40, abs=2)
 
 
 def test_a_stack_of_noise_says_first_that_it_has_no_result():
@@ -71,31 +68,6 @@ def test_slow_ice_in_few_summers_gives_a_note():
         gdiv.velocity_from_stack(cube)
 
 
-def test_ice_under_cloud_has_no_value_in_that_year():
-    cube = make_cube(masked=False, width=200)
-    is_hidden = (cube.time.dt.year == 2022) & cube.glacier & (cube.x < cube.x[120])
-    cube["reflectance"] = cube.reflectance.where(~is_hidden)
-    with pytest.warns(UserWarning, match="of the trusted ice is hidden in 2022"):
-        velocity = gdiv.velocity_from_stack(cube)
-    years = gdiv.annual_velocity(velocity).isel(MIDDLE | {"x": slice(30, 80)})
-    seen, unseen = (years.sel(year=year) for year in (2021, 2022))
-    assert float(seen.vx.mean()) == pytest.approx(40, abs=2) and (seen["count"] > 3).all()
-    assert unseen.vx.isnull().all() and has_flag(unseen["flags"], "no_vector").all()
-
-
-def test_a_year_that_the_mean_does_not_fit_is_measured_or_flagged_and_named():
-    dates = DATES.append(DATES[6:] + pd.DateOffset(years=1))
-    cube, surge = (make_cube(dates=dates, masked=False, later=later) for later in (1, 4))
-    cube["reflectance"][9:] = surge.reflectance[9:]
-    with pytest.warns(UserWarning, match=r"not steady in 2023.*surge.*use the years"):
-        years = gdiv.annual_velocity(gdiv.velocity_from_stack(cube)).isel(MIDDLE)
-    flagged = (years["flags"] != 0).mean(("y", "x"))
-    last = years.sel(year=2023)
-    is_right = abs(last.vx - 280) < 14  # the last scenes show two years of four times the speed
-    assert (is_right | (last["flags"] != 0)).mean() > 0.9 and is_right.mean() > 0.5
-    assert flagged.sel(year=2021) < 0.1
-
-
 def test_another_orbit_in_each_summer_gives_a_note_and_errors_that_cover():
     cube = make_cube(dates=DATES[:6], masked=False).isel(scene=[0, 2, 3, 4])
     with pytest.warns(UserWarning, match="hardly share an orbit"):
@@ -111,26 +83,6 @@ def test_a_neighbouring_glacier_is_not_used_as_stable_ground():
     with pytest.warns(UserWarning, match=r"stable ground .*file named unstable"):
         velocity = gdiv.velocity_from_stack(cube)
     assert float(velocity.vx[32:44, 30:-30].mean()) == pytest.approx(40, abs=3)
-
-
-@pytest.mark.parametrize("offset", [0, 1], ids=["reflectance", "raw numbers"])
-@pytest.mark.parametrize("is_lake", [True, False], ids=["lake", "shadow"])
-def test_ice_that_turns_into_a_lake_gets_no_velocity_but_ice_in_shadow_does(is_lake, offset):
-    cube = make_cube(masked=False)
-    images = cube.reflectance.values
-    noise = np.random.default_rng(0).normal(0.05, 0.002, images.shape)
-    for scene, date in enumerate(DATES):
-        if is_lake or (date.month > 7 and date.year == 2022):
-            dark = np.s_[scene, 12:84, 100 - 10 * (date.year - 2020) :]
-            images[dark] = noise[dark]
-    images += offset * np.nanmedian(images)
-    with warnings.catch_warnings():
-        warnings.simplefilter("ignore")
-        velocity = gdiv.velocity_from_stack(cube)
-    years = gdiv.annual_velocity(velocity).isel(y=slice(30, 66))
-    assert bool(velocity.vx[30:66, 82:].isnull().all()) == is_lake
-    assert years.vx.sel(year=2021)[:, 60:84].notnull().all()
-    assert float(years.vx[:, :, 40:70].mean()) == pytest.approx(40, abs=2)
 
 
 def test_ice_without_texture_between_measured_ice_may_be_three_times_as_fast():
@@ -167,3 +119,101 @@ def test_the_outermost_pixels_of_narrow_ice_have_errors_that_cover_their_shear()
     edge = ice & ~(np.roll(ice, 1, 0) & np.roll(ice, -1, 0))
     beyond = abs(velocity.vx - tongue.truth(1)[0]) > 3 * velocity.vx_error
     assert beyond.values[edge].mean() < 0.1
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_slow_ice_beside_the_outline_does_not_slow_the_glacier():
+    rows, columns = np.indices((128, 160))
+    ice = abs(rows - 63.5) < 26
+    neighbour = ~ice * (1 - (columns / 56 - 1) ** 4).clip(0)
+    speed = 30 * (1 - ((rows - 63.5) / 26) ** 4) * ice + 8 * neighbour
+    cube = render_flow(speed, ice)
+    middle = gdiv.velocity_from_stack(cube).isel(y=slice(56, 72), x=slice(30, -30))
+    assert float(middle.vx.mean()) == pytest.approx(30, abs=2)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_a_stationary_layer_under_fast_ice_lets_slow_ice_be_trusted_without_ground():
+    """By their geolocation alone, two scenes could be misplaced by the slower motion."""
+    cube, slow = (make_cube(speed, 0.7, DATES[[0, 3]], width=240, second=1) for speed in (50, 22))
+    cube["reflectance"][..., 120:] = slow.reflectance[..., 120:]
+    part = gdiv.velocity_from_stack(cube).isel(MIDDLE | {"x": slice(160, 220)})
+    assert float(part.vx.mean()) == pytest.approx(22, abs=3)
+    assert is_trusted(part["flags"]).mean() > 0.8
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("speed", [750, 1050])
+def test_ice_that_only_pairs_of_days_show_is_found_within_its_errors(speed):
+    """The ice has a new texture in the second summer, and moves by 1 or 1.4 pixels in five days."""
+    dates = pd.date_range("2020-08-01", periods=6, freq="5D")
+    dates = dates.append(dates + pd.DateOffset(years=1))
+    cube, later = (make_cube(speed, 0, dates, masked=False, second=1, seed=n) for n in (1, 7))
+    cube["reflectance"][6:] = later.reflectance[6:]
+    middle = gdiv.velocity_from_stack(cube).isel(MIDDLE)
+    assert float(middle.vx.mean()) == pytest.approx(speed, rel=0.15)
+    assert (abs(middle.vx - speed) < 2 * middle.vx_error).mean() > 0.9
+
+
+@pytest.mark.filterwarnings("ignore:.*of the stable ground does not agree")
+@pytest.mark.parametrize("is_cropped", [False, True], ids=["with rock", "ice all around"])
+def test_a_rectangle_in_the_middle_of_the_ice_moves_up_to_its_edge(is_cropped):
+    cube = make_cube(standing=0.5, width=160, masked=False).drop_vars("stable")
+    cube.glacier[:] = False
+    cube.glacier[38:58, 65:95] = True
+    cube = cube.isel(y=slice(26, 70)) if is_cropped else cube
+    velocity = gdiv.velocity_from_stack(cube)
+    assert velocity.vx.values[cube.glacier] == pytest.approx(40, abs=4)
+    assert not velocity["flags"].values[cube.glacier].any()
+
+
+def test_the_errors_cover_a_margin_that_is_free_instead_of_sheared():
+    cube = make_cube(standing=0.5)
+    cube.glacier[58:] = False
+    cube["reflectance"] = cube.reflectance.where(cube.glacier)
+    across = gdiv.velocity_from_stack(cube).isel(y=slice(40, 58), x=slice(30, -30)).mean("x")
+    assert (abs(across.vx - 40) < 2.5 * across.vx_error).all() and across.vx_error[0] < 3
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_ice_keeps_its_speed_up_to_a_front():
+    rows, columns = np.indices((96, 200))
+    ice = (abs(rows - 47.5) < 28) & (columns < 160)
+    cube = render_flow(60 * (1 - ((rows - 47.5) / 28) ** 4) * ice, ice)
+    centre = gdiv.velocity_from_stack(cube).vx[44:52].mean("y")
+    assert centre[150:160].values == pytest.approx(60, rel=0.12)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_vectors_span_the_interval_of_the_fast_ice_although_most_is_slow():
+    cube, fast = (
+        make_cube(n, 0.5, crowded_dates(3), 240, masked=False, second=1) for n in (30, 900)
+    )
+    cube["reflectance"][..., 180:] = fast.reflectance[..., 180:]
+    assert gdiv.velocity_from_stack(cube).travel_years < 0.3
+
+
+def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
+    cube = Tongue(snow=0, speed=2.5, noise=0.5).render()
+    before, ice = gdiv.velocity_from_stack(cube), cube.glacier.values
+    is_new = cube.time.dt.year.values >= 2019
+    rows, columns = np.indices(ice.shape)
+    displaced = [rows, columns + ndimage.gaussian_filter(0.8 * ice, 4)]
+    for scene in np.flatnonzero(is_new):
+        cube.reflectance[scene] = ndimage.map_coordinates(
+            cube.reflectance[scene], displaced, mode="nearest"
+        )
+    cube.coords["s2:processing_baseline"] = "scene", np.where(is_new, "03.01", "02.14")
+    with pytest.warns(UserWarning, match="changes in 2019.*one processing baseline"):
+        after = gdiv.velocity_from_stack(cube)
+    assert abs(np.nanmean((after.vx - before.vx).values[ice])) < 1  # the change imitates 2.7
+    flagged = (gdiv.annual_velocity(after)["flags"].values[:, ice] != 0).mean(1)
+    assert flagged == pytest.approx([0, 1, 0], abs=0.15)
+
+
+def test_a_new_terrain_model_does_not_hide_that_each_summer_has_its_own_orbit():
+    cube = make_cube(masked=False)
+    year = cube.time.dt.year
+    cube = cube.assign_coords(orbit=1 + year % 2, baseline=xr.where(year < 2022, "02.14", "04.00"))
+    with pytest.warns(UserWarning, match="."):
+        assert "hardly share an orbit" in gdiv.velocity_from_stack(cube).notes

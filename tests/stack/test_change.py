@@ -3,12 +3,18 @@
 from dataclasses import replace
 
 import numpy as np
+import pandas as pd
 import pytest
+import rasterio
 import shapely
+from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 from bench.tongues import Tongue, draw_changing_tongue
-from gdiv.stack.seasons import Kind, Timeline
+from gdiv.jobs.solving import Solved
+from gdiv.maps.flags import has_flag
+from gdiv.maps.periods import state_part_of_year
+from gdiv.maps.years import select_year
 from gdiv.stack.summary import format_stack, summarise_stack
 
 pytestmark = pytest.mark.slow
@@ -36,14 +42,6 @@ def test_a_fast_summer_is_found_and_is_no_trend():
     velocity = solve(summer=0.3, speed=6, scenes=7)
     assert velocity.summer_ratio == pytest.approx(1.3, abs=0.1)
     assert velocity.change.startswith("no trend")
-
-
-def test_waves_within_the_summer_change_neither_its_mean_nor_the_winter():
-    seasons = np.repeat([0, 1, 2], 3)
-    timeline = Timeline(seasons + np.tile([0, 0.1, 0.3], 3), seasons)
-    leads = timeline.leads(np.array([1.1, 1.0, 1.3, 1.6]), np.ones(4, int))
-    within, *outside = leads[:, timeline.kinds == Kind.WAVE]
-    assert within[0] > 0.05 and np.abs(outside).max() < 1e-9
 
 
 def test_two_summers_give_no_trend():
@@ -106,3 +104,52 @@ def test_fast_ice_beside_stable_ground_has_a_speed_for_each_month():
     assert f"months: {velocity.months}" in format_stack(summarise_stack(velocity))
     with pytest.warns(UserWarning, match="not steady within"):
         assert "months" not in gdiv.velocity_from_stack(replace(tongue, masked=True).render()).attrs
+
+
+def test_ice_under_cloud_has_no_value_in_that_year():
+    cube = make_cube(masked=False, width=200)
+    is_hidden = (cube.time.dt.year == 2022) & cube.glacier & (cube.x < cube.x[120])
+    cube["reflectance"] = cube.reflectance.where(~is_hidden)
+    with pytest.warns(UserWarning, match="of the trusted ice is hidden in 2022"):
+        velocity = gdiv.velocity_from_stack(cube)
+    years = gdiv.annual_velocity(velocity).isel(MIDDLE | {"x": slice(30, 80)})
+    seen, unseen = (years.sel(year=year) for year in (2021, 2022))
+    assert float(seen.vx.mean()) == pytest.approx(40, abs=2) and (seen["count"] > 3).all()
+    assert unseen.vx.isnull().all() and has_flag(unseen["flags"], "no_vector").all()
+
+
+def test_a_year_that_the_mean_does_not_fit_is_measured_or_flagged_and_named():
+    dates = DATES.append(DATES[6:] + pd.DateOffset(years=1))
+    cube, surge = (make_cube(dates=dates, masked=False, later=later) for later in (1, 4))
+    cube["reflectance"][9:] = surge.reflectance[9:]
+    with pytest.warns(UserWarning, match=r"not steady in 2023.*surge.*use the years"):
+        years = gdiv.annual_velocity(gdiv.velocity_from_stack(cube)).isel(MIDDLE)
+    flagged = (years["flags"] != 0).mean(("y", "x"))
+    last = years.sel(year=2023)
+    is_right = abs(last.vx - 280) < 14  # the last scenes show two years of four times the speed
+    assert (is_right | (last["flags"] != 0)).mean() > 0.9 and is_right.mean() > 0.5
+    assert flagged.sel(year=2021) < 0.1
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_one_summer_is_named_in_every_statement(tmp_path):
+    dates = pd.date_range("2017-06-26", "2017-10-14", periods=6).round("D")
+    velocity = gdiv.velocity_from_stack(make_cube(200, 0.3, dates, masked=False, second=1))
+    summary = Solved.of(velocity, None).summary
+    words = "the summer from 2017-06-26 to 2017-10-14"
+    assert summary["part_of_year"] == "summer" and summary["trusted_ice"]["during"] == words
+    assert f"speed: in {words}, the trusted ice" in format_stack(summary)
+    assert gdiv.annual_velocity(velocity).title.startswith("Summer surface velocity")
+    velocity.gdiv.to_geotiff(tmp_path)
+    with rasterio.open(tmp_path / "v.tif") as file:
+        assert file.tags()["PART_OF_YEAR"] == "summer"
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_ice_too_fast_for_annual_pairs_names_the_summers_that_are_selected():
+    days = ("07-20", "07-30", "08-10", "08-20")
+    dates = pd.to_datetime([f"{year}-{day}" for year in (2020, 2021) for day in days])
+    velocity = gdiv.velocity_from_stack(make_cube(900, 0.3, dates, masked=False, second=1))
+    assert state_part_of_year(velocity.attrs) == "the summers from 2020-07-20 to 2021-08-20"
+    last = select_year(velocity, 2021)
+    assert state_part_of_year(last.attrs) == "the summer from 2021-07-20 to 2021-08-20"

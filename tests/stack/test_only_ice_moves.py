@@ -3,8 +3,9 @@
 import numpy as np
 import pandas as pd
 import pytest
+import xarray as xr
 from passing_things import crowded_dates, with_front, with_parallax, with_shadow, with_thin_shadows
-from two_layers import MIDDLE, make_cube
+from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
 
@@ -30,7 +31,7 @@ def test_the_shadow_of_a_ridge_is_no_ice():
 def test_thin_shadows_that_return_in_each_year_are_no_fast_ice(monkeypatch):
     cube = with_thin_shadows(archive(SLOW))
     assert gdiv.velocity_from_stack(cube).v.isel(MIDDLE).max() < 3 * SLOW
-    monkeypatch.setattr("gdiv.stack.short_pairs.across_years", lambda *_: [])
+    monkeypatch.setattr("gdiv.stack.reach.across_years", lambda *_: [])
     assert gdiv.velocity_from_stack(cube).v.isel(MIDDLE).max() > 100
 
 
@@ -81,3 +82,29 @@ def test_a_surge_within_one_season_is_named(factor):
     clock = dates[0] + pd.to_timedelta(days + (factor - 1) * (days - 55).clip(0), "D")
     cube = make_cube(900, 0.3, clock, masked=False, second=1).assign_coords(time=("scene", dates))
     assert ("not steady within 2021" in gdiv.velocity_from_stack(cube).notes) == (factor > 1)
+
+
+@pytest.mark.parametrize(("is_lake", "offset"), [(True, 0), (True, 1), (False, 1)])
+def test_ice_that_turns_into_a_lake_gets_no_velocity_but_ice_in_shadow_does(is_lake, offset):
+    cube = make_cube(masked=False)
+    images = cube.reflectance.values
+    noise = np.random.default_rng(0).normal(0.05, 0.002, images.shape)
+    for scene, date in enumerate(DATES):
+        if is_lake or (date.month > 7 and date.year == 2022):
+            dark = np.s_[scene, 12:84, 100 - 10 * (date.year - 2020) :]
+            images[dark] = noise[dark]
+    images += offset * np.nanmedian(images)
+    velocity = gdiv.velocity_from_stack(cube)
+    years = gdiv.annual_velocity(velocity).isel(y=slice(30, 66))
+    assert bool(velocity.vx[30:66, 82:].isnull().all()) == is_lake
+    assert years.vx.sel(year=2021)[:, 60:84].notnull().all()
+    assert float(years.vx[:, :, 40:70].mean()) == pytest.approx(40, abs=2)
+
+
+def test_a_lake_is_found_in_the_near_infrared_wherever_that_band_stands():
+    cube = make_cube(masked=False)
+    infrared = cube.reflectance.copy()
+    infrared[:, 12:84, 90:] = np.random.default_rng(0).normal(0.05, 0.002, (9, 72, 22))
+    blue = infrared.where(infrared > 0.1, infrared + 0.3)
+    bands = xr.concat([blue, infrared], pd.Index(["B02", "B08"], name="band"))
+    assert gdiv.velocity_from_stack(cube.assign(reflectance=bands)).vx[30:66, 94:].isnull().all()

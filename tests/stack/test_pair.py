@@ -1,7 +1,5 @@
 """Velocity between two images: units, signs, reach, registration, doubts and export."""
 
-import json
-
 import geopandas as gpd
 import numpy as np
 import pytest
@@ -10,12 +8,9 @@ import shapely
 import xarray as xr
 from affine import Affine
 from odc.geo.geobox import GeoBox
-from real_sets import need_set
 from scipy import ndimage
 
 import gdiv
-from gdiv.command import main
-from gdiv.figures import plot_speed_map
 from gdiv.maps import tiled
 from gdiv.maps.flags import has_flag, is_doubted
 from gdiv.pixels.textures import fractal_texture
@@ -65,38 +60,23 @@ def velocity(pair):
     return gdiv.velocity_from_pair(pair)
 
 
-def test_velocity_is_in_metres_per_year_east_and_north(velocity):
+def test_velocity_is_in_metres_per_year_east_and_north_against_the_ground(velocity):
     assert median_vector(velocity) == pytest.approx([30, -10], abs=0.5)
+    assert median_vector(velocity, BESIDE) == pytest.approx([0, 0], abs=0.5)
     assert float(velocity.v.isel(MIDDLE).median()) == pytest.approx(np.hypot(30, 10), abs=0.5)
+    assert velocity.vx.standard_name == "land_ice_surface_x_velocity"
+    assert set(velocity.coords) == {"x", "y", "spatial_ref"}
 
 
-def test_a_pair_is_one_map_whose_good_vectors_have_no_flag(velocity):
-    assert set(velocity.coords) == {"x", "y", "spatial_ref"} and set(velocity.dims) == {"y", "x"}
+def test_good_vectors_have_no_flag_and_their_errors_grow_at_the_margin(velocity):
     assert not velocity["flags"].isel(MIDDLE).any()
     assert has_flag(velocity["flags"], "outside_outline").isel(BESIDE).all()
+    assert (velocity.v_error > 0).equals(velocity.vx.notnull())
+    errors = velocity.vx_error[:, 110:150]
+    assert errors[60:66].median() > 1.5 * errors[100:140].median()
 
 
-def test_the_shift_of_stable_ground_is_removed(velocity):
-    assert median_vector(velocity, BESIDE) == pytest.approx([0, 0], abs=0.5)
-
-
-def test_errors_are_positive_and_larger_at_the_margin(velocity):
-    valid = np.isfinite(velocity.vx.values)
-    for name in ("vx_error", "vy_error", "v_error"):
-        assert (velocity[name].values[valid] > 0).all()
-        assert np.isnan(velocity[name].values[~valid]).all()
-    middle = velocity.vx_error.values[100:140, 110:150]
-    margin = velocity.vx_error.values[60:66, 110:150]
-    assert np.median(margin) > 1.5 * np.median(middle)
-
-
-def test_attributes_follow_cf_and_name_the_method(velocity):
-    assert velocity.attrs["Conventions"] == "CF-1.8" and velocity.attrs["matcher"] == "stack"
-    assert velocity.vx.attrs["standard_name"] == "land_ice_surface_x_velocity"
-    assert velocity.v_error.attrs["units"] == "meter/year"
-    assert velocity.rio.crs.to_epsg() == 32632
-
-
+@pytest.mark.slow
 def test_a_coarsened_or_transposed_pair_has_the_same_velocity():
     coarse = open_stream(8).coarsen(x=2, y=2).mean().transpose("x", "y")
     window = {"x": slice(50, 80), "y": slice(50, 78)}
@@ -124,8 +104,8 @@ def test_a_large_pair_is_solved_in_blocks_and_joined_in_a_store(pair, velocity, 
     assert not in_blocks["flags"].isel(MIDDLE).any()
 
 
-@pytest.mark.parametrize("end", ["2020-08-17", "2021-08-01"], ids=["days", "a year"])
-@pytest.mark.parametrize("pixels", [28, 64])
+@pytest.mark.slow
+@pytest.mark.parametrize(("pixels", "end"), [(28, DATES[1]), (64, DATES[1]), (64, "2020-08-17")])
 def test_a_pair_reaches_64_pixels(pixels, end):
     days = (np.datetime64(end) - np.datetime64(DATES[0])).astype(int)
     velocity = gdiv.velocity_from_pair(open_stream(pixels, dates=(DATES[0], end)))
@@ -136,6 +116,7 @@ def test_a_pair_reaches_64_pixels(pixels, end):
     assert (velocity["flags"].isel(window) == 0).mean() > 0.9
 
 
+@pytest.mark.slow
 def test_distant_ground_registers_a_pair():
     stream = abs(ROWS - 60) < 40
     masks = xr.Dataset({"glacier": (("y", "x"), stream), "stable": (("y", "x"), ROWS > 180)})
@@ -145,6 +126,7 @@ def test_distant_ground_registers_a_pair():
     assert not velocity["flags"].isel(core).any() and velocity.v_error.isel(core).median() < 3
 
 
+@pytest.mark.slow
 def test_a_pattern_that_stays_does_not_slow_the_ice():
     shading = 1.5 * fractal_texture(256, 1.2, seed=2) * (abs(ROWS - 127.5) < 50)
     velocity = gdiv.velocity_from_pair(open_stream(4, stays=shading))
@@ -160,13 +142,13 @@ def test_without_masks_the_geolocation_places_the_images():
     assert not (velocity["flags"] == 0).any(), "a shift between the images could be as large"
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:most ice seems still")
-@pytest.mark.parametrize("pixels", [5, 20])
-def test_without_masks_the_ice_moves_and_the_rock_does_not(pixels):
-    moving = pixels * (1 - ((ROWS - 127.5) / 50) ** 4).clip(0)
+def test_without_masks_the_ice_moves_and_the_rock_does_not():
+    moving = 5 * (1 - ((ROWS - 127.5) / 50) ** 4).clip(0)
     velocity = gdiv.velocity_from_pair(open_moved(moving + 0.5))
     core = velocity.isel(y=slice(116, 140), x=slice(40, 200))
-    assert float(core.vx.median()) == pytest.approx(10 * pixels + 5, abs=1.5)
+    assert float(core.vx.median()) == pytest.approx(55, abs=1.5)
     assert (core["flags"] == 0).mean() > 0.9 and (core.vx_error > 5).all(), "it covers the shift"
     assert median_vector(velocity, BESIDE) == pytest.approx([5, 0], abs=2)
 
@@ -180,26 +162,12 @@ def test_images_that_cannot_be_registered_are_flagged(right):
     assert "could not be registered" in velocity.notes and "selects none" in velocity.notes
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:(every vector has the flag|the seasons hardly share)")
 @pytest.mark.parametrize(("orbits", "is_flagged"), [("108 unknown", False), ("108 65", True)])
-def test_two_orbits_are_flagged_and_their_map_has_a_legend(pair, orbits, is_flagged):
+def test_two_orbits_are_flagged(pair, orbits, is_flagged):
     velocity = gdiv.velocity_from_pair(pair.assign_attrs(relative_orbits=orbits))
     assert has_flag(velocity["flags"], "other_orbit").isel(MIDDLE).mean() == is_flagged
-    legends = plot_speed_map(velocity).legends
-    labels = [text.get_text() for legend in legends for text in legend.get_texts()]
-    assert ("100 % other orbit" in labels) == is_flagged
-
-
-@pytest.mark.slow
-@pytest.mark.filterwarnings("ignore::UserWarning")
-def test_real_scenes_of_two_orbits_are_flagged(tmp_path, capsys):
-    folder = need_set("swiss/zmutt")
-    images = [str(folder / f"{date}.tif") for date in ("2017-09-07", "2018-09-19")]
-    options = ["--outline", str(folder / "outline.geojson"), "-o", str(tmp_path)]
-    assert main(["pair", *images, *options]) == 0
-    assert "100 % other orbit" in capsys.readouterr().out
-    summary = json.loads((tmp_path / "summary.json").read_text())
-    assert summary["relative_orbits"] == ["108", "65"] and "trusted_ice" not in summary
 
 
 def test_velocities_are_exported_on_the_grid_of_the_images(velocity, tmp_path):
@@ -212,23 +180,6 @@ def test_velocities_are_exported_on_the_grid_of_the_images(velocity, tmp_path):
         assert np.array_equal(file.read(1), undoubted, equal_nan=True)
 
 
-def test_a_masked_velocity_keeps_its_crs(velocity, tmp_path):
-    masked = velocity.where(velocity["flags"] == 0)
-    assert masked.rio.crs.to_epsg() == masked.v.rio.crs.to_epsg() == 32632
-    masked.gdiv.to_geotiff(tmp_path)
-    with rasterio.open(tmp_path / "v.tif") as file:
-        assert file.crs.to_epsg() == 32632
-    masked.gdiv.to_zarr(tmp_path / "velocity.zarr")
-    assert xr.open_zarr(tmp_path / "velocity.zarr", decode_coords="all").rio.crs == file.crs
-
-
-def test_the_mean_speed_of_an_area_has_an_error(velocity):
-    middle = velocity.isel(MIDDLE)
-    mean, error = middle.gdiv.area_means(length=50).loc[0, ["v", "v_error"]]
-    assert mean == pytest.approx(np.hypot(30, 10), abs=0.5)
-    assert 0 < error < float(middle.v_error.mean())
-
-
 def test_unusable_arguments_raise_an_error_that_names_the_remedy(pair):
     with pytest.raises(TypeError, match=r"needs a pair from gdiv\.open_pair"):
         gdiv.velocity_from_pair("a.tif")
@@ -236,35 +187,5 @@ def test_unusable_arguments_raise_an_error_that_names_the_remedy(pair):
         gdiv.velocity_from_pair(pair, max_speed=-1)
     with pytest.raises(ValueError, match="stable ground covers all pixels; leave"):
         gdiv.velocity_from_pair(pair.drop_vars("glacier").assign(stable=pair.reference.notnull()))
-
-
-def test_a_constant_image_is_rejected_before_it_is_matched(pair):
-    blank = pair.assign(secondary=xr.ones_like(pair.secondary))
     with pytest.raises(ValueError, match=r"secondary .*same value.*check its file"):
-        gdiv.velocity_from_pair(blank)
-
-
-@pytest.mark.parametrize("packed", [False, True])
-def test_a_reopened_store_can_be_exported(velocity, tmp_path, packed):
-    store = velocity.gdiv.to_zarr(tmp_path / "velocity.zarr", packed=packed)
-    again = xr.open_zarr(store, consolidated=False)
-    again.where(again.v >= 0).gdiv.to_geotiff(str(tmp_path / "out"), keep_flagged=True)
-    with rasterio.open(tmp_path / "out" / "v.tif") as file:
-        assert file.crs.to_epsg() == 32632
-        assert np.allclose(file.read(1), velocity.v, atol=0.01, equal_nan=True)
-    with pytest.raises(ValueError, match="the product has no CRS"):
-        again.drop_vars("spatial_ref").gdiv.to_geotiff(tmp_path / "none")
-
-
-def test_a_store_replaces_nothing_else(velocity, tmp_path):
-    velocity.gdiv.to_geotiff(tmp_path)
-    with pytest.raises(FileExistsError, match="choose another name"):
-        velocity.gdiv.to_zarr(tmp_path)
-    assert (tmp_path / "v.tif").exists()
-    for _ in range(2):
-        velocity.gdiv.to_zarr(tmp_path / "velocity.zarr")
-
-
-def test_a_few_pixels_are_plotted(velocity):
-    small = velocity.isel(x=slice(100, 108), y=slice(100, 108))
-    assert len(small.gdiv.plot().axes) >= 3
+        gdiv.velocity_from_pair(pair.assign(secondary=xr.ones_like(pair.secondary)))

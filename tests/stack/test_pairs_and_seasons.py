@@ -1,4 +1,4 @@
-"""The pairs of a stack, and the names of its seasons."""
+"""The pairs of a stack, and its seasons."""
 
 import numpy as np
 import pandas as pd
@@ -6,10 +6,15 @@ import pytest
 
 from gdiv.scenes.season_names import name_seasons
 from gdiv.stack.pairing import choose_pairs, main_pairs
+from gdiv.stack.seasons import Kind, Timeline, find_spans, name_part_of_year, to_years
 
 
 def summers(count, scenes):
     return np.add.outer(np.arange(count), np.linspace(0, 0.3, scenes)).ravel()
+
+
+def test_four_calendar_years_are_four_years():
+    assert to_years(pd.to_datetime(["2017-08-01", "2021-08-01"])).tolist() == [0, 4]
 
 
 def test_the_number_of_pairs_grows_in_proportion_to_the_scenes():
@@ -70,3 +75,30 @@ def test_only_clear_scenes_join_the_seasons():
     assert all(clear[list(pair[:2])].all() for pair in pairs if pair.lag >= 2)
     assert {scene for pair in pairs for scene in pair[:2]} == set(range(60))
     assert all(pair.interval == years[pair.second] - years[pair.first] for pair in pairs)
+
+
+@pytest.mark.parametrize(
+    ("first", "last", "latitude", "part"),
+    [
+        ("2017-06-26", "2017-10-14", 46, "summer"),
+        ("2017-12-01", "2018-03-10", -50, "summer"),
+        ("2017-12-01", "2018-03-10", 46, "season"),
+        ("2017-06-26", "2017-10-14", -9, "season"),
+        ("2017-06-26", "2017-10-14", None, "season"),
+        ("2017-01-10", "2017-12-20", 46, ""),
+        ("2017-08-01", "2019-08-01", 46, ""),
+    ],
+)
+def test_only_the_warm_months_are_a_summer(first, last, latitude, part):
+    dates = pd.date_range(first, last, periods=12)
+    seasons = name_seasons(dates, latitude)
+    spans = find_spans(seasons, len(set(seasons)) == 1)
+    assert name_part_of_year(spans, dates, seasons, latitude) == part
+
+
+def test_waves_within_the_summer_change_neither_its_mean_nor_the_winter():
+    seasons = np.repeat([0, 1, 2], 3)
+    timeline = Timeline(seasons + np.tile([0, 0.1, 0.3], 3), seasons)
+    leads = timeline.leads(np.array([1.1, 1.0, 1.3, 1.6]), np.ones(4, int))
+    within, *outside = leads[:, timeline.kinds == Kind.WAVE]
+    assert within[0] > 0.05 and np.abs(outside).max() < 1e-9

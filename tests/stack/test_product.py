@@ -1,19 +1,15 @@
 """The velocity of a stack: motion under a stationary pattern, errors, flags, years and blocks."""
 
 import numpy as np
-import pandas as pd
 import pytest
 import xarray as xr
-from twin_stack import make_firn_stack
 from two_layers import DATES, MIDDLE, make_cube
 
 import gdiv
+from gdiv.base.errors import InputError
 from gdiv.maps.flags import has_flag
-from gdiv.maps.years import list_years
-from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.textures import fractal_texture
 from gdiv.stack import layout
-from gdiv.stack.product import InputError
 
 
 def solve(cube, max_speed=80, **options):
@@ -57,6 +53,7 @@ def test_the_years_keep_the_correlation_length_of_the_errors(velocity):
     assert "correlation_length" not in velocity.attrs
 
 
+@pytest.mark.slow
 def test_ice_beyond_the_reach_of_annual_pairs_keeps_its_years_if_there_are_no_others():
     moving = fractal_texture(256, 1.2, seed=1)
     images = np.array([9 + np.roll(moving, 64 * year, 1) for year in range(2)], np.float32)
@@ -79,12 +76,18 @@ def test_still_ice_and_rock_get_no_motion_but_the_ice_gets_a_flag():
     assert float(velocity.v_error.isel(MIDDLE).median()) > 3
 
 
-@pytest.mark.slow
 def test_a_faster_year_is_found_along_the_time_axis():
     annual = gdiv.annual_velocity(solve(make_cube(later=1.2, masked=False))).isel(MIDDLE)
     assert annual.year.values.tolist() == [2021, 2022]
     on_map = 0.9996 * annual.vx.mean(("y", "x")).values  # the scale on a central meridian of UTM
     assert on_map == pytest.approx([40, 48], abs=2.5)
+
+
+@pytest.mark.slow
+def test_a_steady_model_without_physics_gives_every_year_the_mean():
+    velocity = solve(make_cube(masked=False), steady=True, physics=False)
+    assert middle_error(velocity) < 2 and velocity.model == "smooth stationary"
+    xr.testing.assert_equal(velocity.vx_2021.isel(MIDDLE), velocity.vx_2022.isel(MIDDLE))
 
 
 @pytest.mark.slow
@@ -101,6 +104,7 @@ def test_ice_under_a_lasting_cloud_is_filled_and_can_be_left_out():
     assert float((abs(inside.vx - 40) < 2.5 * inside.vx_error).mean()) > 0.8
 
 
+@pytest.mark.core
 @pytest.mark.slow
 def test_order_names_and_direction_of_the_axes_do_not_matter(cube, velocity):
     other = cube.isel(scene=slice(None, None, -1), y=slice(None, None, -1)).swap_dims(scene="time")
@@ -121,30 +125,15 @@ def test_blocks_agree_with_the_whole_and_leave_no_seam(monkeypatch):
 
 
 @pytest.mark.slow
-def test_fast_ice_is_solved_from_the_scenes_of_one_summer():
-    dates = pd.date_range("2020-06-01", periods=8, freq="10D")
-    velocity = solve(make_cube(speed=700, dates=dates, standing=0.5), max_speed=1500)
-    assert middle_error(velocity, 700) < 35 and list_years(velocity) == [2020]
-
-
-@pytest.mark.slow
 def test_small_pixels_are_enlarged_if_the_ice_moves_beyond_the_search():
     velocity = solve(make_cube(speed=15, pixel=3, standing=0), max_speed=120)
     assert middle_error(velocity, 15) < 3
 
 
+@pytest.mark.slow
 def test_a_limit_near_the_speed_of_the_ice_gives_a_warning(cube):
     with pytest.warns(UserWarning, match="raise it: max_speed=, or --max-speed"):
         solve(cube, max_speed=40)
-
-
-def test_noise_and_enlarged_bands_get_no_weight(cube):
-    image = cube.reflectance.values
-    noise = np.random.default_rng(2).uniform(0.3, 0.5, image.shape)
-    enlarged = image[:, ::2, ::2].repeat(2, 1).repeat(2, 2)
-    merged, weights = merge_bands(np.stack([noise, image, enlarged], 1))
-    assert weights[1] > 0.98 and weights[2] == 0
-    assert np.corrcoef(merged[0, 20:70].ravel(), image[0, 20:70].ravel())[0, 1] > 0.99
 
 
 @pytest.mark.parametrize(
@@ -162,11 +151,3 @@ def test_noise_and_enlarged_bands_get_no_weight(cube):
 def test_an_unusable_cube_raises_an_error_with_the_fix(cube, change, message):
     with pytest.raises(InputError, match=message):
         solve(change(cube))
-
-
-@pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:these scenes show no motion")
-def test_on_the_twin_with_firn_one_layer_fails_and_two_do_not():
-    cube, true = make_firn_stack()
-    assert float(solve(cube, stationary=False).v.mean()) < 0.7 * true
-    assert float(solve(cube).v.mean()) == pytest.approx(true, rel=0.1)

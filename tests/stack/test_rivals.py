@@ -8,8 +8,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.maps.flags import is_trusted
-from gdiv.stack.drift import drift_of_seasons
-from gdiv.stack.rivals import noise_of, rival_errors
+from gdiv.stack.variances import noise_of, rival_errors
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -59,17 +58,6 @@ def test_the_side_lobes_of_strong_streaks_do_not_hide_their_ridge():
     lobes = np.cos(STEPS[:, None]) * np.exp(-abs(STEPS[:, None]) / 12)
     sums = np.tile(16 * 10 * lobes, 17)[None]  # of 16 pairs that correlate well
     assert errors_of((sums / noise_of(sums, 16))[0])[0] > 2
-
-
-def test_more_scenes_of_the_same_seasons_leave_their_drift():
-    for scenes in (1, 10):
-        seasons = np.repeat([0, 1], scenes)
-        assert drift_of_seasons(1.0 * seasons, seasons) == pytest.approx(0.5 * 2**0.5)
-
-
-def test_one_season_has_the_drift_of_its_two_halves():
-    years = np.array([0, 0.01, 0.2, 0.21])
-    assert drift_of_seasons(years, np.zeros(4, int)) == pytest.approx(0.5 * 2**0.5 / 0.2)
 
 
 def texture(seed, sigmas=(1.0, 1.0)):

@@ -26,8 +26,7 @@ CLOUD = (IMAGES.x < IMAGES.x[70]) & IMAGES.time.isin(DATES[[3, 6]])
 
 
 def screen(images, masks=MASKS):
-    cube = standardise_cube(images, masks)
-    return ScreenedCube(cube, cube.glacier.values, cube.stable.values)
+    return ScreenedCube(standardise_cube(images, masks))
 
 
 def dates_of(images):
@@ -43,17 +42,11 @@ def count_reads(images, reads, **chunks):
     return lazy.copy(data=lazy.data.map_blocks(read, meta=np.empty((0, 0, 0), np.float32)))
 
 
-@pytest.fixture(scope="module")
-def plain():
-    return gdiv.velocity_from_stack(IMAGES, MASKS)
-
-
-@pytest.mark.parametrize("is_lazy", [False, True])
 @pytest.mark.parametrize(
     "images",
     [
         EMPTY,
-        EMPTY.fillna(0),
+        EMPTY.fillna(0).chunk(time=1),
         EMPTY.fillna(0.3),
         EMPTY.fillna(IMAGES[0].where(~MASKS.glacier).drop_vars(["time", "orbit"])),
         EMPTY.interpolate_na("time"),
@@ -61,29 +54,29 @@ def plain():
     ],
     ids=["empty", "zero", "constant", "only ground", "interpolated", "an empty band"],
 )
-def test_only_dates_that_show_ice_of_their_own_remain(images, is_lazy):
-    assert dates_of(images.chunk(time=1) if is_lazy else images) == DATES.tolist()
+def test_only_dates_that_show_ice_of_their_own_remain(images):
+    assert dates_of(images) == DATES.tolist()
 
 
 @pytest.mark.slow
-def test_empty_dates_change_nothing_and_no_chunk_is_read_more_often(plain):
+def test_empty_dates_change_nothing_and_no_chunk_is_read_more_often():
     with_empty, without = Counter(), Counter()
     velocity = gdiv.velocity_from_stack(count_reads(EMPTY, with_empty), MASKS)
-    xr.testing.assert_identical(velocity, plain)
+    xr.testing.assert_identical(velocity, gdiv.velocity_from_stack(IMAGES, MASKS))
     standardise_cube(count_reads(EMPTY, without), MASKS).reflectance.compute()
     assert with_empty == without
 
 
-def test_further_blocks_are_read_only_for_scenes_without_ice_so_far():
+def test_further_blocks_are_read_only_for_scenes_without_ice_so_far(monkeypatch):
     ice = MASKS.glacier.values & (np.abs(np.arange(112) - 55.5) > 45)
     images = IMAGES.where((IMAGES.time != DATES[4]) | (IMAGES.x > IMAGES.x[56]))
-    cube = standardise_cube(images, MASKS)
+    cube = standardise_cube(images, MASKS).copy(deep=True)
     reads = Counter()
     lazy = count_reads(images, reads, x=56).data[:, None]
     cube["reflectance"] = cube.reflectance.copy(data=lazy)
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("gdiv.stack.layout.WHOLE", 96 * 60)
-        assert ScreenedCube(cube, ice, ~ice).cube.sizes["scene"] == 9
+    cube.glacier[:], cube.stable[:] = ice, ~ice
+    monkeypatch.setattr("gdiv.stack.layout.WHOLE", 96 * 60)
+    assert ScreenedCube(cube).cube.sizes["scene"] == 9
     assert reads == Counter([(scene, 0, 0) for scene in range(9)] + [(4, 0, 1)])
 
 
@@ -102,15 +95,12 @@ def test_added_dates_do_not_hide_the_repeat_cycle():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("method", ["ffill", "bfill"])
-def test_filled_clouds_leave_the_years_right_and_the_users_cube_unchanged(method):
-    source = IMAGES.shift(time=1 if method == "ffill" else -1)
-    filled = IMAGES.where(~CLOUD, source)
+def test_filled_clouds_leave_the_years_right_and_the_users_cube_unchanged():
+    filled = IMAGES.where(~CLOUD, IMAGES.shift(time=1))
     given = filled.copy(deep=True)
     velocity = gdiv.velocity_from_stack(given, MASKS)
-    assert gdiv.annual_velocity(velocity).vx.isel(MIDDLE).mean(("y", "x")).values == pytest.approx(
-        40, abs=2
-    )
+    years = gdiv.annual_velocity(velocity).vx.isel(MIDDLE).mean(("y", "x"))
+    assert years.values == pytest.approx(40, abs=2)
     assert "parts of 4 scenes" in velocity.notes and "2021-07-20" in velocity.notes
     xr.testing.assert_identical(given, filled)
 

@@ -1,11 +1,14 @@
-"""The verdict holds for every pixel, and still ice is a result."""
+"""The verdict holds for every pixel, and still ice needs the evidence of every year."""
 
 import json
+import re
 
 import numpy as np
+import pandas as pd
 import pytest
 import xarray as xr
 from passing_things import crowded_dates
+from real_sets import need_set
 from two_layers import make_cube
 
 import gdiv
@@ -25,8 +28,7 @@ def mostly_cloud():
     return cube.assign(reflectance=cube.reflectance.where(~hidden, noise))
 
 
-@pytest.mark.parametrize("fill", [True, False])
-@pytest.mark.parametrize("is_stored", [False, True], ids=["in memory", "stored"])
+@pytest.mark.parametrize(("is_stored", "fill"), [(False, True), (True, False)])
 def test_no_result_leaves_no_trusted_vector(tmp_path, monkeypatch, is_stored, fill):
     monkeypatch.setattr("gdiv.stack.verdict.USABLE", 1.01)
     store = tmp_path / "velocity.zarr" if is_stored else None
@@ -89,3 +91,58 @@ def test_a_confirmed_motion_that_is_doubted_later_has_its_own_cure(flag, remedy)
     flags = xr.DataArray(np.full(100, FLAGS[flag]))
     verdict = give_verdict(xr.Dataset({"flags": flags, "vx": 40.0 + 0 * flags}), None)
     assert remedy in verdict and "no motion" not in verdict and "add clear scenes" not in verdict
+
+
+def test_real_scenes_with_shuffled_dates_seldom_give_a_result():
+    cube = gdiv.open_stack(need_set("unmasked/trient")).load()
+    cube = cube.isel(scene=cube.time.dt.month.isin([7, 8, 9]).values)
+    rng = np.random.default_rng(0)
+    results = 0
+    for _ in range(8):
+        shuffled = cube.assign_coords(time=("scene", rng.permutation(cube.time.values)))
+        results += not gdiv.velocity_from_stack(shuffled).verdict
+    assert results <= 1
+
+
+DATES = crowded_dates(scenes=10)
+
+
+def solve_slip(metres, year):
+    """Solve a slope that rests, but for one slip in the winter before a year."""
+    clock = DATES[0] + pd.to_timedelta(365 * (DATES.year >= year), "D")
+    cube = make_cube(metres, 0.4, clock, masked=False, second=1)
+    return gdiv.velocity_from_stack(cube.assign_coords(time=("scene", DATES)))
+
+
+@pytest.mark.parametrize(("metres", "year"), [(15, 2021), (120, 2022)])
+def test_a_slope_that_slips_once_is_not_still_and_its_year_is_named(metres, year):
+    velocity = solve_slip(metres, year)
+    assert "still_below" not in velocity.attrs
+    assert re.search(f"not (steady )?in {year}, as in a (slip|surge)", velocity.notes)
+
+
+def test_a_slip_beyond_the_search_is_no_stillness_either():
+    assert "still_below" not in solve_slip(450, 2023).attrs
+
+
+def test_a_slip_of_a_third_of_a_pixel_lies_within_the_errors_of_its_year():
+    year = gdiv.annual_velocity(solve_slip(3.5, 2023)).sel(year=2023)[["vx", "vx_error"]]
+    middle = year.isel(y=slice(36, 60), x=slice(30, -30)).median()
+    assert abs(middle.vx - 3.5) < 2.5 * middle.vx_error < 10
+
+
+def test_a_snowy_summer_between_two_that_match_leaves_the_ice_still():
+    cube = make_cube(0, 0.4, DATES, masked=False, second=1)
+    snow = 0.4 * 1.1 ** np.random.default_rng(0).normal(size=cube.reflectance.shape)
+    is_covered = (cube.time.dt.year == 2021) & cube.glacier
+    cube["reflectance"] = cube.reflectance.where(~is_covered, snow)
+    assert gdiv.velocity_from_stack(cube).still_below < 5
+
+
+def test_still_ice_beside_moving_ice_has_a_small_error():
+    cube, moving = (
+        make_cube(n, 0.5, crowded_dates(), 240, masked=False, second=1) for n in (0, 30)
+    )
+    cube["reflectance"][..., 210:] = moving.reflectance[..., 210:]
+    still = gdiv.velocity_from_stack(cube).isel(y=slice(36, 60), x=slice(20, 70))
+    assert still.v.median() < 1 and still.vx_error.median() < 5

@@ -1,6 +1,9 @@
-"""A stack that is written tile by tile equals one that is held in memory."""
+"""Blocks fit the memory, resume from disk, run on a cluster, and give one map in a store."""
 
+import gc
 import json
+import shutil
+import weakref
 
 import dask.array as da
 import numpy as np
@@ -8,6 +11,7 @@ import pandas as pd
 import pytest
 import rasterio
 import xarray as xr
+from scipy import ndimage
 from stack_folder import write_folder
 from two_layers import make_cube
 
@@ -15,11 +19,109 @@ import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.command import main
 from gdiv.maps import tiled
-from gdiv.pixels.cells import CELL, GROUND, ICE, spread
 from gdiv.scenes import elevation, grid
 from gdiv.stack import layout
-from gdiv.stack.blending import Blend
-from gdiv.stack.checkpoints import list_blocks, read_block
+from gdiv.stack.blocks import Part
+from gdiv.stack.checkpoints import list_blocks, remove_blocks
+
+
+@pytest.mark.parametrize(("scenes", "cover"), [(3, 1), (200, 0.4), (5000, 0.02)])
+def test_blocks_cover_the_ice_within_the_budget(scenes, cover):
+    relief = ndimage.zoom(np.random.default_rng(0).random((15, 12)), 100, order=1)
+    ice = relief <= np.quantile(relief, cover)
+    covered = np.zeros_like(ice)
+    for window, frame in layout.place_blocks(ice, scenes, 3):
+        covered[window] = True
+        assert layout.overlap(window, frame) == window
+        images = scenes * layout.SCENE_BYTES * ice[window].size
+        assert images + layout.PIXEL_BYTES * ice[window].sum() <= layout.BUDGET
+    assert covered[ice].all()
+
+
+def test_neighbours_share_a_block_and_distant_glaciers_do_not():
+    ice = np.zeros((3000, 3000), bool)
+    ice[100:900, 100:200] = ice[100:900, 250:300] = ice[2900:, 2900:] = True
+    windows = [place.window for place in layout.place_blocks(ice, 20, 3)]
+    assert windows == [np.s_[60:940, 60:340], np.s_[2860:3000, 2860:3000]]
+
+
+def solve(cube, folder, max_speed=80):
+    return gdiv.velocity_from_stack(cube, max_speed=max_speed, checkpoints=folder)
+
+
+@pytest.fixture(scope="module")
+def first_run(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("blocks")
+    return folder, solve(make_cube(), folder)
+
+
+@pytest.fixture
+def folder(first_run, tmp_path, monkeypatch):
+    """A copy of the stored blocks; any further solving raises an error."""
+
+    def refuse(*_):
+        raise InterruptedError
+
+    monkeypatch.setattr("gdiv.stack.blocks.solve_block", refuse)
+    return shutil.copytree(first_run[0], tmp_path / "blocks")
+
+
+def test_a_stored_block_gives_the_same_product(first_run, folder):
+    xr.testing.assert_identical(solve(make_cube(), folder), first_run[1])
+
+
+@pytest.mark.parametrize("change", ["pixel", "mask", "option", "code", "cut", "damage"])
+def test_a_block_is_solved_again_after_a_change(folder, monkeypatch, change):
+    cube = make_cube().copy(deep=True)
+    middle = {axis: cube.sizes[axis] // 2 for axis in "xy"}
+    (path,) = folder.iterdir()
+    content = path.read_bytes()
+    if change == "pixel":
+        cube.reflectance[middle] *= 1.01
+    elif change == "mask":
+        cube.glacier[middle] = False
+    elif change == "code":
+        monkeypatch.setattr(f"{list_blocks.__module__}.hash_code", lambda: "other")
+    elif change == "cut":
+        path.write_bytes(content[:1000])
+    elif change == "damage":
+        path.write_bytes(content.replace(b"\1" * 8, b"\0" * 8, 1))
+    with pytest.raises(InterruptedError):
+        solve(cube, folder, 90 if change == "option" else 80)
+
+
+def test_only_blocks_are_removed(folder):
+    (folder / "own.npz").touch()
+    remove_blocks(folder)
+    assert [path.name for path in folder.iterdir()] == ["own.npz"]
+
+
+@pytest.mark.slow
+def test_a_single_block_is_solved_on_a_worker(first_run, folder):
+    from distributed import Client
+
+    with Client(n_workers=1, threads_per_worker=1, dashboard_address=None):
+        velocity = solve(make_cube().chunk(), folder / "new")
+    xr.testing.assert_allclose(velocity, first_run[1])
+    assert list_blocks(folder / "new").keys() == list_blocks(folder).keys()
+
+
+@pytest.mark.slow
+def test_no_cycle_holds_the_scenes_of_a_block(monkeypatch, request):
+    load, loaded = Part.load, []
+
+    def watched(part):
+        result = load(part)
+        loaded.append(weakref.ref(result[0]))
+        return result
+
+    monkeypatch.setattr(Part, "load", watched)
+    request.addfinalizer(gc.enable)
+    gc.disable()
+    cube = make_cube()
+    bands = cube.reflectance.expand_dims(band=["nir", "blue"]).chunk()
+    gdiv.velocity_from_stack(cube.assign(reflectance=bands))
+    assert loaded and loaded[0]() is None
 
 
 @pytest.fixture(scope="module")
@@ -67,24 +169,6 @@ def test_a_thinned_map_has_the_values_of_its_pixels(solved, monkeypatch):
     sample = stored.sample(["v"]).v
     assert sample.size < lazy.v.count() / 2
     assert float(sample.mean()) == pytest.approx(float(lazy.v.mean()), 0.02)
-
-
-def to_pixels(block, values, shaped):
-    """Interpolate ice and ground apart, in the plainest way."""
-    cells, profile = block.cells, block.profile if shaped else np.ones_like(block.profile)
-    grid = cells.to_grid(np.float32(values / cells.average(profile)))
-    ice, ground = (spread(grid, cells.zones == n, CELL, block.ice.shape) for n in (ICE, GROUND))
-    return np.where(block.seen, np.where(block.ice, ice, ground) * profile, np.nan)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("shaped", [False, True])
-def test_a_blend_of_one_block_equals_its_pixels(solved, shaped):
-    block = read_block(min(list_blocks(solved[0]).values()))
-    window = layout.whole_of(block.ice.shape)
-    blend = Blend([(layout.Place(window, window), block)], window)
-    expected = to_pixels(block, block.velocity[:, 0], shaped)
-    np.testing.assert_allclose(blend.lengths(lambda b: b.velocity[:, 0], shaped), expected, 1e-6)
 
 
 def test_a_folder_with_other_files_is_not_replaced(cube, tmp_path):

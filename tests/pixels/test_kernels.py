@@ -1,13 +1,18 @@
-"""The kernels of the search, against NumPy."""
+"""Kernels compute what NumPy computes, and their cache follows their code."""
+
+import runpy
+import sys
+from importlib import import_module
 
 import numpy as np
 import pytest
 from scipy.interpolate import CubicSpline
 
-from gdiv.pixels import correlation, semi_global
+from gdiv.pixels import correlation, semi_global, tracing as vectors
 from gdiv.pixels.cells import PATCH, number_cells
 from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.textures import fractal_texture
+from gdiv.pixels.tracing import traced_kernel
 
 PATCHES = np.ones((6, 6), bool)
 
@@ -39,17 +44,6 @@ def test_the_peak_lies_at_the_shift_between_the_images():
     assert shift / 2 == pytest.approx([3, -1], abs=0.05) and height > 0.7
 
 
-@pytest.mark.parametrize("reach", [2.3, 2.9, 6.6])
-def test_the_outermost_shifts_hardly_depend_on_the_reach(reach):
-    """These reaches lack a whole shift, which a wider one has."""
-    images = [fractal_texture(48, 1.0, seed).astype(np.float32) for seed in (1, 2)]
-    correlator = correlation.Correlator(images.__getitem__, PATCHES)
-    narrow = correlator.sum_narrowly([(0, 1, 1.0)], np.array([-reach, 0.4, reach]))
-    wide = correlator.sum_narrowly([(0, 1, 1.0)], np.array([-reach, 0.4, reach, reach + 1]))
-    np.testing.assert_allclose(narrow[:, 1, 1], wide[:, 1, 1], atol=1e-5)
-    assert abs(narrow - wide[:, :3, :3]).mean() < 0.05 * wide.std()
-
-
 @pytest.mark.parametrize("known", [7, 71])
 def test_the_spline_is_that_of_scipy(known):
     expected = CubicSpline(np.linspace(0, 1, known), np.eye(known))(np.linspace(0, 1, 73))
@@ -72,3 +66,64 @@ def test_the_sums_along_a_row_are_those_of_dynamic_programming():
     numbers = number_cells(np.ones((1, 5), bool))
     found = semi_global.sum_along_paths(cost, numbers, np.float32(1.5), np.float32(4))
     np.testing.assert_allclose(found.reshape(5, -1), expected, rtol=1e-5)
+
+
+@traced_kernel
+def add_reciprocal(values, count, out):
+    for at, lanes in vectors.in_vectors(count):
+        vectors.accumulate(out, at, 1 / vectors.load(values, at, lanes))
+
+
+@pytest.mark.parametrize("count", [0, 37])
+def test_vectors_cover_exactly_their_values(count):
+    values, out = np.arange(1, 60, dtype="f4"), np.ones(59, "f4")
+    add_reciprocal(values, count, out)
+    np.testing.assert_array_equal(out, 1 + (values <= count) / values)
+
+
+def test_mistakes_are_refused():
+    @traced_kernel
+    def branch_in_python(out):
+        out[0] = 1 if out[0] > 0 else 2
+
+    with pytest.raises(TypeError, match="use when"):
+        branch_in_python(np.ones(1))
+    with pytest.raises(TypeError, match="contiguous array of float32"):
+        add_reciprocal(np.ones(4), 4, np.ones(4))
+
+
+def test_a_traced_kernel_is_compiled_again_after_an_edit(tmp_path):
+    for number in (1, 2):
+        file, out = tmp_path / "kernel.py", np.zeros(1)
+        file.write_text(f"@traced\ndef write(out):\n    out[0] = {number}\n")
+        runpy.run_path(file, {"traced": traced_kernel}, "edited")["write"](out)
+        assert out[0] == number
+
+
+KERNEL = """
+from gdiv.pixels.compilation import compile_kernel, inline_kernel
+from edited.{} import (
+    {},
+)
+
+@{}
+def {}(x):
+    return {}
+"""
+
+
+def test_a_kernel_is_compiled_again_only_after_an_edit_of_what_it_imports(tmp_path, monkeypatch):
+    (package := tmp_path / "edited").mkdir()
+    (package / "a.py").write_text(KERNEL.format("b", "weigh", "compile_kernel", "run", "weigh(x)"))
+    (package / "b.py").write_text(KERNEL.format("c", "GAIN", "inline_kernel", "weigh", "GAIN * x"))
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def import_and_run(gain):
+        (package / "c.py").write_text(f"GAIN = {gain}")
+        kernel = import_module("edited.a").run
+        outcome = kernel(1), bool(kernel.stats.cache_hits)
+        for name in ("edited", "edited.a", "edited.b", "edited.c"):
+            del sys.modules[name]
+        return outcome
+
+    assert list(map(import_and_run, [2, 2, 30])) == [(2, False), (2, True), (30, False)]
