@@ -238,3 +238,11 @@ def test_a_run_is_found_by_its_glacier_checked_and_removed(tiny, monkeypatch, ca
     (tiny.folder / "mine.txt").touch()
     assert main(["clean", *words, "tiny"]) == 0 and "mine.txt" in capsys.readouterr().out
     assert [path.name for path in tiny.folder.iterdir()] == ["mine.txt"]
+
+
+def test_a_search_states_the_costs_of_a_run(tiny, capsys):
+    options = ["--catalog", str(tiny.root / "catalog.yaml"), "--source", tiny.common["source"]]
+    assert main(["search", "tiny", *options]) == 0
+    text = capsys.readouterr().out
+    assert "(2020: 1, 2021: 1)" in text and "training: 20,000 steps" in text
+    assert main(["search", "synthetic"]) == 1 and "nothing to search" in capsys.readouterr().err

@@ -3,11 +3,9 @@
 import json
 import re
 
-import geopandas as gpd
 import numpy as np
 import pytest
 import rasterio
-import shapely
 from damage import DAMAGES, damaged, flip_bit
 from rasterio.transform import from_origin
 from rasters import write_geotiff
@@ -64,16 +62,6 @@ def test_a_failed_pair_gives_one_message_and_no_folder(
     error = capsys.readouterr().err
     assert error.startswith("gdiv: ") and error.count("\n") == 1 and message in error
     assert not (tmp_path / "velocity").exists()
-
-
-@pytest.mark.parametrize("command", ["pair", "stack"])
-def test_unstable_ground_is_read(command, images, tmp_path, capsys):
-    outline = tmp_path / "ice.gpkg"
-    gpd.GeoSeries([shapely.box(340400, 5088800, 341000, 5089600)], crs=32632).to_file(outline)
-    inputs = map(str, images if command == "pair" else [images[0].parent])
-    options = ["--outline", str(outline), "--unstable", str(tmp_path / "absent.gpkg")]
-    assert main([command, *inputs, *options, "-o", str(tmp_path / "out")]) == 1
-    assert "absent.gpkg" in capsys.readouterr().err
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import yaml
 
 from gdiv.base.errors import UnreachableError
 from gdiv.command import main
-from gdiv.region import groups
+from gdiv.region import groups, running
 from gdiv.region.mapping import plan_region, summarise_plan
 
 
@@ -82,6 +82,9 @@ def test_a_region_of_twins_runs_offline(glacier, tmp_path):
     assert main(["region", str(catalog), "--profile", "smoke", "-o", str(folder), "--run"]) == 0
     (row,) = pd.read_csv(folder / "summary.csv").itertuples()
     assert row.synthetic and 30 < row.mean_speed < 70, "its centreline moves at 43 to 78 m/yr"
+    assert (
+        gpd.read_file(folder / "map.gpkg").speed[0] == row.speed and (folder / "map.png").exists()
+    )
     assert (folder / "atlas" / "index.html").exists() and main(["check", str(folder)]) == 0
 
 
@@ -111,3 +114,19 @@ def test_an_unreachable_archive_is_queried_once(monkeypatch, tmp_path):
     planned = plan_region(["mer-de-glace", "synthetic", "aletsch", "tasman"], "smoke", "", tmp_path)
     assert asked == ["Mer de Glace"]
     assert (planned.reason == "the archive cannot be reached").tolist() == [True, False, True, True]
+
+
+def test_a_killed_process_fails_only_its_glacier(monkeypatch, tmp_path):
+    def run_pool(keys, task, workers, rows, count):
+        if "aletsch" in keys:
+            return keys
+        rows[keys[0]] = running._failure(keys[0], "its own reason")
+        return []
+
+    monkeypatch.setattr(running, "_run_pool", run_pool)
+    keys = ["aletsch", "mer-de-glace", "tasman"]
+    table = running.run_region(tmp_path, keys, "smoke", "", 2, {"tasman": "no"}, "")
+    assert "out of memory" in table.reason[0] and table.reason[1:].tolist() == [
+        "its own reason",
+        "no",
+    ]

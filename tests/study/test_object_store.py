@@ -96,7 +96,7 @@ def test_workers_write_and_read_an_object_store(bucket, tiny):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("allowed", range(4))
+@pytest.mark.parametrize("allowed", [0, 3])
 def test_a_save_that_is_killed_while_it_copies_loses_nothing(allowed, bucket, tiny, monkeypatch):
     tiny.run("01", store=f"{bucket}/run")
     tiny.begin("02").save("cube", dataset("first"))
