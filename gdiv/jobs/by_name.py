@@ -12,9 +12,9 @@ from gdiv.base.errors import counted
 from gdiv.base.escaping import key_of
 from gdiv.base.home import expanding_home
 from gdiv.catalog import services_of
+from gdiv.figures.report_contents import REPORT, Context
 from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.jobs.output_folder import holding
-from gdiv.jobs.outputs import REPORT, Context
 from gdiv.jobs.replaced import Replaced
 from gdiv.jobs.solving import Solved, with_images, write_stack
 from gdiv.pixels.arrays import Image

@@ -27,10 +27,11 @@ from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys
 from gdiv.checks.stake_files import STAKES, read_stake_table
 from gdiv.checks.stake_scores import score_stakes
 from gdiv.checks.surveys import StakeError
+from gdiv.figures.report_contents import Context
 from gdiv.jobs.by_name import describe_cube, load_planned, mask_planned, provenance_of
 from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
 from gdiv.jobs.output_folder import holding
-from gdiv.jobs.outputs import Context, list_written, save_velocity
+from gdiv.jobs.outputs import list_written, save_velocity
 from gdiv.jobs.replaced import Replaced
 from gdiv.jobs.solving import (
     load_if_small,

@@ -14,12 +14,7 @@ from gdiv.base.escaping import encode_csv, escape_file_name
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.hashes import measure
 from gdiv.base.safe_writing import Content
-from gdiv.figures.report_contents import (
-    COMPANIONS,
-    MAP as MAP,
-    REPORT as REPORT,
-    Context as Context,
-)
+from gdiv.figures.report_contents import COMPANIONS, MAP, REPORT, Context
 from gdiv.jobs.output_folder import write_outputs
 from gdiv.jobs.replaced import Replaced
 from gdiv.maps.export import create_zarr

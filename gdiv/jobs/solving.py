@@ -19,7 +19,8 @@ import gdiv
 from gdiv.base.parallel import has_cluster, load_in_task
 from gdiv.base.safe_writing import Content, remove
 from gdiv.figures.animation import clearest_summers
-from gdiv.jobs.outputs import Context, save_velocity
+from gdiv.figures.report_contents import Context
+from gdiv.jobs.outputs import save_velocity
 from gdiv.jobs.replaced import Replaced
 from gdiv.maps import tiled
 from gdiv.maps.export import STORE

@@ -26,9 +26,10 @@ from gdiv.base.files import hash_file, read_record
 from gdiv.base.hashes import hash_values
 from gdiv.base.safe_writing import Content, encode_shapes, remove
 from gdiv.figures.region_page import MAX_CELLS, render_atlas_page
+from gdiv.figures.report_contents import REPORT
 from gdiv.figures.style import QUANTITY, SPEED, styled
 from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, is_unfinished
-from gdiv.jobs.outputs import REPORT, save_product
+from gdiv.jobs.outputs import save_product
 from gdiv.jobs.replaced import Replaced
 from gdiv.maps.export import STORE
 from gdiv.maps.field import find_ice

@@ -10,7 +10,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.base.errors import listed
-from gdiv.jobs.outputs import Context
+from gdiv.figures.report_contents import Context
 from gdiv.jobs.solving import remove_checkpoints, solve_into, with_background
 from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.maps.field import find_ice

@@ -18,8 +18,8 @@ from gdiv.base.parallel import return_freed_memory
 from gdiv.base.safe_writing import Content
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.figures.method_names import method_label
+from gdiv.figures.report_contents import Context
 from gdiv.jobs.output_folder import CHECKSUMS, read_sealed, write_outputs
-from gdiv.jobs.outputs import Context
 from gdiv.jobs.replaced import Replaced
 from gdiv.jobs.solving import JOINED, Solved, remove_checkpoints, with_images, write_stack
 from gdiv.maps.export import STORE, create_zarr, north_up
