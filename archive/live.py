@@ -23,16 +23,14 @@ import xarray as xr
 import gdiv
 from gdiv.base.errors import redacted
 from gdiv.catalog import Glacier, load_catalog
-from gdiv.checks.data_sets import SETS, make_set
-from gdiv.checks.originals import read_registry
+from gdiv.checks.data_sets import SETS, make_set, read_registry
 from gdiv.checks.other_map import fetch_mosaic
 from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys
 from gdiv.checks.stake_files import read_stakes
-from gdiv.jobs.by_name import load_planned
-from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
+from gdiv.jobs.by_name import GlacierPlan, load_planned, plan_glacier
 from gdiv.maps.field import Field
-from gdiv.scenes.elevation import read_elevation
 from gdiv.scenes.inventory import FoundGlacier
+from gdiv.scenes.regridding import read_elevation
 
 GLACIERS = ("rhone", "mer-de-glace")
 #: Latest surveyed years that are mapped.

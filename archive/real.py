@@ -13,7 +13,7 @@ from scenes import write_real_scenes
 import gdiv
 from gdiv import command
 from gdiv.base.safe_writing import replacing, write_json
-from gdiv.checks.real_sample import NOTE, STAKES
+from gdiv.checks.data_sets import NOTE, STAKES
 
 GLACIER = "rhone"
 #: Source of the catalog whose names of assets the items have.

@@ -26,8 +26,7 @@ from gdiv.base.errors import FixableError
 from gdiv.base.installation import environment
 from gdiv.catalog import Glacier
 from gdiv.checks.data_sets import RHONE_GPS, fetch_set, fetch_stack
-from gdiv.checks.swiss_references import GPS_CREDIT
-from gdiv.checks.swiss_scenes import CREDIT
+from gdiv.checks.swiss_data import CREDIT, GPS_CREDIT
 from gdiv.study.study import Study
 
 WORKSPACE = Path(__file__).resolve().parent.parent / "runs" / "archive"

@@ -19,11 +19,10 @@ from gdiv.pixels.cells import WINDOW
 from gdiv.pixels.contrast import Neighbourhoods
 from gdiv.pixels.matching import warp_back
 from gdiv.scenes.own_cube import restore_order, standardise_cube
-from gdiv.stack.drift import visible_ground
+from gdiv.stack.one_block import Problem, prepare_block, to_contrast
 from gdiv.stack.pairing import choose_pairs
-from gdiv.stack.preparation import Problem, prepare_block, to_contrast
 from gdiv.stack.product import describe_problem
-from gdiv.stack.registration import find_registration
+from gdiv.stack.registration import find_registration, visible_ground
 from gdiv.stack.scene_contrast import Scenes
 
 #: Displacement in pixels, and the processor seconds of the matcher alone.

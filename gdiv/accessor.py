@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import xarray as xr
 
+from gdiv.base.files import expanding_home
 from gdiv.base.formats import FORMAT_KEY, check_format
-from gdiv.base.home import expanding_home
 
 if TYPE_CHECKING:
     import geopandas as gpd
@@ -59,7 +59,7 @@ class GdivAccessor:
             dataset has them, and ``count.tif`` for years.
             NaN is no data. Several years become bands.
         """
-        from gdiv.maps.geotiffs import write_geotiffs
+        from gdiv.maps.product_files import write_geotiffs
 
         return write_geotiffs(self._require(), Path(folder), keep_flagged)
 
@@ -80,7 +80,7 @@ class GdivAccessor:
         Path
             The store.
         """
-        from gdiv.maps.export import write_zarr
+        from gdiv.maps.stores import write_zarr
 
         return write_zarr(self._dataset, Path(path), packed)
 
@@ -99,7 +99,7 @@ class GdivAccessor:
         Path
             The file.
         """
-        from gdiv.maps.export import write_netcdf
+        from gdiv.maps.stores import write_netcdf
 
         return write_netcdf(self._dataset, path)
 
@@ -146,7 +146,7 @@ class GdivAccessor:
         Path
             The file or folder.
         """
-        from gdiv.maps.targets import export_velocity
+        from gdiv.maps.exports import export_velocity
 
         options = year, grid, crs, resolution, dem, keep_flagged, overwrite
         return export_velocity(self._require("vx", "vy"), target, Path(path), *options)
@@ -194,7 +194,7 @@ class GdivAccessor:
             years, their mean ``count``, and the mean of their errors, an upper bound.
         """
         from gdiv.maps.periods import mean_over_time
-        from gdiv.maps.products import speed
+        from gdiv.maps.stores import speed
 
         mean = mean_over_time(self._require("vx", "vy"))
         return mean.assign(v=speed(mean))
@@ -504,9 +504,8 @@ class GdivAccessor:
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
-        from gdiv.maps.export import north_up
         from gdiv.maps.overlays import in_metres_per_year
-        from gdiv.maps.products import speed
+        from gdiv.maps.stores import north_up, speed
 
         dataset = north_up(in_metres_per_year(self._dataset))
         if "v" not in dataset and {"vx", "vy"} <= set(dataset):

@@ -31,9 +31,8 @@ from pydantic import (
 )
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import read_text
+from gdiv.base.files import expand_home, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
-from gdiv.base.home import expand_home
 from gdiv.base.installation import OWN_CATALOG as OWN_CATALOG, shipped_path
 
 #: The built-in catalog.

@@ -16,9 +16,9 @@ from texture_pairs import make_clean_pairs
 from tiny_study import TinyStudy
 
 import gdiv
-from gdiv.scenes import access, archive, downloads, outlines, rasters
-from gdiv.scenes.archive_cube import load_cube
-from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes import archive, downloads, load, outlines, rasters
+from gdiv.scenes.archive_stack import load_cube
+from gdiv.scenes.choose import grid_of_items
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.masks import make_masks
 from gdiv.twin.rendering import render_twin
@@ -194,7 +194,7 @@ def small_world(tmp_path, use_catalog, short_waits):
 def short_waits(monkeypatch, request):
     """Shorten the waits between attempts; tests of slow responses also have a short timeout."""
     seconds = 1 if "slow" in request.node.name else 30
-    monkeypatch.setattr(access, "PAUSES", (0, 0, 0))
+    monkeypatch.setattr(load, "PAUSES", (0, 0, 0))
     monkeypatch.setattr(downloads, "BACKOFF", 0)
     monkeypatch.setattr(downloads, "TIMEOUT", seconds)
     options = {

@@ -7,7 +7,7 @@ import xarray as xr
 
 from gdiv.maps import years as form
 from gdiv.maps.flags import flag_pixels
-from gdiv.maps.products import layer_attributes
+from gdiv.maps.stores import layer_attributes
 from gdiv.scenes.grid import with_crs
 
 #: Middle of the maps, 180 km from the central meridian, where UTM has the scale 1.

@@ -1,7 +1,7 @@
 """Search, judge and load scenes of a STAC service on this machine."""
 
 from gdiv.catalog import load_catalog
-from gdiv.scenes import archive, archive_cube, clearest
+from gdiv.scenes import archive, archive_stack, clearest
 
 
 def make_source(server, key="earth-search"):
@@ -27,11 +27,11 @@ def load_lazily(server, glacier, twin):
     source = make_source(server)
     items = archive.find_items(source, glacier, [2020, 2021])
     table = twin["table"].query("season_year < 2022")
-    return archive_cube.load_cube(items, table, source, twin["grid"]), table
+    return archive_stack.load_cube(items, table, source, twin["grid"]), table
 
 
 def load_bands(items, scenes, source, grid, bands):
     """Open some assets of some scenes, with their clouds and their classification."""
-    files = archive_cube.find_files(items, scenes, source)
-    lattice = archive_cube.divide_grid(items, files, source, grid)
-    return archive_cube.open_scenes(items, files, scenes, bands, source, lattice)
+    files = archive_stack.find_files(items, scenes, source)
+    lattice = archive_stack.divide_grid(items, files, source, grid)
+    return archive_stack.open_scenes(items, files, scenes, bands, source, lattice)

@@ -16,11 +16,11 @@ from rasters import write_geotiff
 
 import gdiv
 from gdiv.catalog import Glacier
-from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import grid_of_items
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
-from gdiv.scenes.item_files import adapt_to_items
-from gdiv.study.own_glacier import describe_glacier
+from gdiv.scenes.sources import adapt_to_items
+from gdiv.study.naming import describe_glacier
 
 LEFT, TOP = 339000.0, 5087000.0
 GRID = GeoBox((96, 96), Affine(10, 0, LEFT, 0, -10, TOP), "EPSG:32632")

@@ -19,7 +19,7 @@ from two_layers import make_cube
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.jobs.glacier_plan import plan_glacier
+from gdiv.jobs.by_name import plan_glacier
 from gdiv.maps.years import list_year_maps
 from gdiv.region import running
 

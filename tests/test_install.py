@@ -118,7 +118,9 @@ def test_the_wheel_contains_all_data_and_only_the_pictures_of_notebooks(wheel):
 def read_example(page, subcommand):
     """Arguments of the first such command of a page, and the next block of Python."""
     text = (ROOT / page).read_text(encoding="utf-8")
-    command, lines = re.search(rf"(?ms)^gdiv ({subcommand} [^\n]*).*?```python\n(.*?)```", text).groups()
+    command, lines = re.search(
+        rf"(?ms)^gdiv ({subcommand} [^\n]*).*?```python\n(.*?)```", text
+    ).groups()
     return shlex.split(command, comments=True), lines
 
 

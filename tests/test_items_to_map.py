@@ -9,7 +9,6 @@ from places import ROOT
 from stac_server import StacServer
 
 import gdiv
-from gdiv import paper
 from gdiv.maps.flags import is_trusted
 from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_samples import cut_tiles
@@ -50,13 +49,13 @@ def score(twin, twin_folder):
 
 def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, score, tmp_path):
     ice = twin["masks"].glacier.values
-    images = paper.prepare_images(cube, ice, DEMO.chain).compute()
-    inputs = images, paper.screen_pairs(cube, ice, pairs, DEMO.chain), DEMO.chain
-    labels = paper.label_pairs(*inputs).compute()
-    assert score(paper.average_pairs(labels)) < 0.6  # this is the fastest ice
+    images = gdiv.prepare_images(cube, ice, DEMO.chain).compute()
+    inputs = images, gdiv.screen_pairs(cube, ice, pairs, DEMO.chain), DEMO.chain
+    labels = gdiv.label_pairs(*inputs).compute()
+    assert score(gdiv.average_pairs(labels)) < 0.6  # this is the fastest ice
 
     def score_network():
-        return score(paper.average_pairs(predict_pairs(*inputs, network)))
+        return score(gdiv.average_pairs(predict_pairs(*inputs, network)))
 
     network = new_network(DEMO.chain.network)
     untrained = score_network()

@@ -9,7 +9,7 @@ from real_sets import need_set
 
 import gdiv
 from gdiv.catalog import load_catalog
-from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import grid_of_items
 from gdiv.scenes.folder_items import write_items
 from gdiv.scenes.outlines import read_vector
 from gdiv.scenes.sources import resolve_source

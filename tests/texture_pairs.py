@@ -3,7 +3,7 @@
 import numpy as np
 from scipy import ndimage
 
-from gdiv.pixels.sampling import pixel_grid
+from gdiv.pixels.arrays import pixel_grid
 from gdiv.pixels.textures import fractal_texture, smooth_field
 
 

@@ -5,7 +5,7 @@ import json
 import numpy as np
 import rasterio
 
-from gdiv.pixels.sampling import pixel_grid
+from gdiv.pixels.arrays import pixel_grid
 from gdiv.twin.acquisitions import Clock, Distortion, Patterns
 from gdiv.twin.ice import advect
 

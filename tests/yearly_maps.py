@@ -8,7 +8,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.maps.flags import FLAGS
-from gdiv.maps.products import CF_ATTRIBUTES, layer_attributes
+from gdiv.maps.stores import CF_ATTRIBUTES, layer_attributes
 from gdiv.maps.years import annual_velocity, select_year, with_years, without_years
 from gdiv.scenes.grid import with_crs
 

@@ -1,15 +1,17 @@
-"""Read, list and hash files. Stores may also be on an object store, such as S3."""
+"""Read, list and hash files, also on an object store; any path may begin with a tilde."""
 
 import hashlib
 import json
 import os
 import tempfile
-from functools import cache
+from collections.abc import Callable
+from functools import cache, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias, Union
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, Union
 
 if TYPE_CHECKING:
     from upath import UPath
+
 
 #: Path of a file or store, local or of any file system of fsspec.
 Location: TypeAlias = Union[Path, "UPath"]
@@ -17,6 +19,9 @@ Location: TypeAlias = Union[Path, "UPath"]
 ENCODINGS = ["utf_8", "utf_16", "cp1252", "latin_1"]
 #: File without which a Zarr store cannot be opened.
 ZARR_ROOT = "zarr.json"
+
+Arguments = ParamSpec("Arguments")
+Result = TypeVar("Result")
 
 
 def read_text(path: str | Path) -> str:
@@ -43,11 +48,6 @@ def read_record(path: Path) -> dict[str, Any]:
     return content if isinstance(content, dict) else {}
 
 
-def file_sizes(path: Location) -> list[int]:
-    """List the bytes of a file, or of each file of a store; empty if the path does not exist."""
-    return list(list_files(path).values())
-
-
 def list_files(path: Location) -> dict[str, int]:
     """List the bytes of each file of a store by its path below `path`, in order."""
     if isinstance(path, Path):
@@ -69,7 +69,7 @@ def hash_parts(*parts: bytes | str) -> str:
 def hash_file(path: Location) -> str:
     """Compute the hexadecimal SHA-256 of a file, without holding it in memory."""
     with path.open("rb") as file:
-        return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[arg-type]
+        return hashlib.file_digest(file, "sha256").hexdigest()  # type: ignore[call-overload]
 
 
 def cache_folder(*parts: str) -> Path:
@@ -93,3 +93,24 @@ def relative(path: str | Path, start: Path) -> str:
         return os.path.relpath(path, start)
     except ValueError:
         return str(Path(path).resolve())
+
+
+def expand_home(value: Any) -> Any:
+    """Expand a path or a text, also as a value of a dictionary; anything else stays as it is."""
+    if isinstance(value, str | Path):
+        # Unlike the method of Path, this keeps URLs, and names such as ~$stakes.xlsx.
+        expanded = os.path.expanduser(value)  # noqa: PTH111
+        return Path(expanded) if isinstance(value, Path) else expanded
+    if type(value) is dict:
+        return {key: expand_home(each) for key, each in value.items()}
+    return value
+
+
+def expanding_home(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+    """Expand all arguments of a public function that takes paths."""
+
+    @wraps(function)
+    def call(*arguments: Arguments.args, **keywords: Arguments.kwargs) -> Result:
+        return function(*map(expand_home, arguments), **expand_home(keywords))
+
+    return call

@@ -11,7 +11,7 @@ from importlib.metadata import PackageNotFoundError, version
 from importlib.util import find_spec
 from pathlib import Path
 
-__version__ = "0.7.0"
+__version__ = "1.0.0"
 #: Folder of the package.
 PACKAGE = Path(__file__).parents[1]
 #: Environment variable with the path of the user's catalog, inherited by the notebooks' kernels.
@@ -76,6 +76,7 @@ def code_hash() -> str:
     return digest.hexdigest()[:16]
 
 
+@cache
 def versions() -> str:
     """List the versions of the installed packages that results may depend on."""
     import cv2  # listed under different names by conda and pip

@@ -15,7 +15,7 @@ from gdiv.base.errors import InputError, redacted, short_message
 from gdiv.catalog import ItsLive
 from gdiv.maps.field import Field
 from gdiv.maps.overlays import SPEED, read_map
-from gdiv.maps.rounding import format_value
+from gdiv.maps.uncertainty import format_value
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import pixel_centres
 from gdiv.scenes.regridding import open_map

@@ -18,8 +18,7 @@ from gdiv.checks.surveys import (
 )
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date, plain_text
 from gdiv.scenes.grid import Box, box_polygon
-from gdiv.scenes.sheets import Sheet
-from gdiv.scenes.tables import Table, as_text
+from gdiv.scenes.tables import Sheet, Table, as_text
 
 STAKE = "(stakes?|poles?|point|site|station|marker|pegel|stangen?|punkt|balise|palina|messpunkt)"
 DATE = "(date|datum|time|t|day)"
@@ -33,7 +32,7 @@ AXES = {
 }
 FIRST = "(start|begin|first|from|initial|von|debut|1)"
 SECOND = "(ende?|second|to|final|bis|fin|2)"  # codespell:ignore
-#: Usual headings of each column, as `gdiv.scenes.sheets.Headings`.
+#: Usual headings of each column, as `gdiv.scenes.tables.Headings`.
 HEADINGS = {
     "name": f"name {STAKE}name {STAKE} {STAKE}(id|no|nr|number|nummer) nom(e|bre)? id label",
     "year": "year jahr annee ann?o yr (survey|end)year year(end|2)",

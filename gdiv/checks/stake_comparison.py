@@ -1,4 +1,4 @@
-"""Compare a velocity with stakes that were surveyed on the ice.
+"""Compare a velocity with stakes that were surveyed on the ice, and score the differences.
 
 A vector is stored where the ice starts, but it is the mean velocity over a time ``T``. The velocity
 at a place ``p`` is therefore stored at ``p - v T / 2``. For a survey with dates and a direction,
@@ -322,3 +322,24 @@ def _with_vectors(table: pd.DataFrame, travel: Points) -> pd.DataFrame:
     vx, vy = table.measured * np.cos(direction), table.measured * np.sin(direction)
     difference = np.hypot(table.vx - vx, table.vy - vy)
     return table.assign(measured_vx=vx, measured_vy=vy, vector_difference=difference)
+
+
+def score_stakes(table: pd.DataFrame) -> dict[str, float]:
+    """Score the surveys that are ``compared``, except where a RAFT ``repeated`` its labels.
+
+    ``misfit`` and ``vector_misfit`` are the mean absolute differences of the speeds and of the
+    vectors (m/yr), ``speed_bias`` is the sum of the differences relative to that of the measured
+    speeds, and ``within`` counts the differences within one stated sigma.
+    """
+    table = table.reindex(columns=table.columns.union(["vector_difference", REPEATS_LABEL]))
+    is_repeated = table[REPEATS_LABEL].eq(True)
+    rows = table[(table.status == COMPARED) & ~is_repeated]
+    lacks_errors = len(rows) and rows.error.isna().all()
+    return {
+        "compared": len(rows),
+        "repeated": int(is_repeated.sum()),
+        "within": np.nan if lacks_errors else int((rows.difference.abs() <= rows.error).sum()),
+        "misfit": float(rows.difference.abs().mean()),
+        "vector_misfit": float(rows.vector_difference.mean()),
+        "speed_bias": float(rows.difference.sum() / (rows.measured.sum() or np.nan)),
+    }

@@ -38,12 +38,10 @@ from gdiv.checks.surveys import (
 )
 from gdiv.maps.field import ProductError
 from gdiv.maps.overlays import ANY_SHAPE, Places, read_features
-from gdiv.scenes.companions import TABLE_SUFFIXES, find_companion
 from gdiv.scenes.grid import Box, box_polygon, require_crs
 from gdiv.scenes.inventory import POSITION, as_position
-from gdiv.scenes.outlines import read_shapes
-from gdiv.scenes.sheets import read_sheet
-from gdiv.scenes.tables import Table
+from gdiv.scenes.outlines import TABLE_SUFFIXES, find_companion, read_shapes
+from gdiv.scenes.tables import Table, read_sheet
 
 #: Usual name of the file of stakes.
 STAKES = "stakes.geojson"

@@ -15,8 +15,7 @@ import pyproj
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError, listed
-from gdiv.pixels.arrays import Series
-from gdiv.pixels.statistics import nmad
+from gdiv.pixels.arrays import Series, nmad
 
 #: Pairs of columns that may give the motion, in order of preference: velocity towards true east and
 #: north (m/yr); end position in degrees, or in the CRS; velocity (m/yr) or displacement (m) along

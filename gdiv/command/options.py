@@ -8,7 +8,7 @@ from typing import Any, TypeAlias
 
 import click
 
-from gdiv.base.home import expand_home
+from gdiv.base.files import expand_home
 from gdiv.base.installation import OWN_CATALOG
 
 Decorator: TypeAlias = Callable[[Callable[..., None]], Callable[..., None]]

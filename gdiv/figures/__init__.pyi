@@ -1,11 +1,11 @@
 from .drawing import draw_outline as draw_outline
 from .graphs import (
     plot_profile_in_time as plot_profile_in_time,
+    plot_series as plot_series,
     plot_speed_along as plot_speed_along,
     plot_speed_in_time as plot_speed_in_time,
 )
 from .method_names import method_label as method_label
-from .series_plot import plot_series as plot_series
 from .speed_maps import (
     plot_maps as plot_maps,
     plot_scenes as plot_scenes,

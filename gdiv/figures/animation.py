@@ -13,19 +13,18 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.parallel import load_in_task
 from gdiv.figures.markup import EMPTY, Html, encode_grey, tag
 from gdiv.figures.report_contents import Contents
-from gdiv.maps.export import north_up
 from gdiv.maps.field import Field, Points
 from gdiv.maps.flags import is_trusted
+from gdiv.maps.stores import north_up
 from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.raft.joint_costs import REMOVED, stationary_part
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import mask_passing_edges, sample_places, share_bare
-from gdiv.stack.drift import visible_ground
+from gdiv.stack.one_block import MIN_SIDE
 from gdiv.stack.pairing import at_most, choose_pairs
-from gdiv.stack.preparation import MIN_SIDE
 from gdiv.stack.product import describe_problem
-from gdiv.stack.registration import find_registration
+from gdiv.stack.registration import find_registration, visible_ground
 from gdiv.stack.scene_contrast import Brightness, prepare_scenes
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.

@@ -11,8 +11,7 @@ import shapely
 import xarray as xr
 
 from gdiv.base.errors import InputError, require_installed
-from gdiv.base.files import hash_parts
-from gdiv.base.home import expanding_home
+from gdiv.base.files import expanding_home, hash_parts
 from gdiv.base.safe_writing import encode_shapes, write_result
 from gdiv.figures.style import GREY, ORANGE, STRETCH
 

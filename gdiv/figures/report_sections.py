@@ -9,8 +9,7 @@ import pandas as pd
 
 from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
-from gdiv.checks.stake_comparison import COMPARED
-from gdiv.checks.stake_scores import score_stakes
+from gdiv.checks.stake_comparison import COMPARED, score_stakes
 from gdiv.figures.markup import (
     Html,
     as_sentence,
@@ -24,10 +23,9 @@ from gdiv.figures.report_contents import MAP, Contents
 from gdiv.maps.areas import states_change
 from gdiv.maps.field import Field
 from gdiv.maps.flags import HALF, describe_doubts, share_flagged
-from gdiv.maps.headline import MOSTLY_DOUBTED, STILL_KEY, find_headline
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, format_period
-from gdiv.maps.rounding import format_value
-from gdiv.maps.standard_errors import median_resolution
+from gdiv.maps.summaries import MOSTLY_DOUBTED, STILL_KEY, find_headline
+from gdiv.maps.uncertainty import format_value, median_resolution
 from gdiv.maps.years import REPEATS_LABEL, is_stack, list_years
 from gdiv.pixels.contrast import read_weights
 from gdiv.scenes.sensors import SENTINEL_2, name_colour

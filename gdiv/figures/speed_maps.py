@@ -56,10 +56,10 @@ from gdiv.figures.style import (
     styled,
     thin_image,
 )
-from gdiv.maps.export import north_up
 from gdiv.maps.field import ProductError, find_ice
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, share_flagged
 from gdiv.maps.overlays import CHECK_PLACE, Places
+from gdiv.maps.stores import north_up
 from gdiv.pixels.arrays import Image, Mask
 
 #: Longer side of the large map, inches.

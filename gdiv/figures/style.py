@@ -74,7 +74,7 @@ OUTLINED: dict[str, Any] = {
     "color": "white",
     "path_effects": [withStroke(linewidth=2.5, foreground=INK)],
 }
-WHITE_TEXT = OUTLINED | {"fontsize": 8, "weight": "bold"}
+WHITE_TEXT: dict[str, Any] = OUTLINED | {"fontsize": 8, "weight": "bold"}
 #: Data on a grid of projected coordinates ``x`` and ``y``, in metres.
 Gridded: TypeAlias = xr.DataArray | xr.Dataset
 #: Height over width below which maps are stacked; side by side, they would be too low to draw.

@@ -12,9 +12,9 @@ from gdiv.base.files import cache_folder
 from gdiv.base.parallel import FEW_THREADS, count_cores, memory_limit
 from gdiv.catalog import Glacier, Profile
 from gdiv.pixels.arrays import Mask
-from gdiv.scenes.access import describe_access
 from gdiv.scenes.archive_stack import ArchiveStack
 from gdiv.scenes.fetch import FOLDER
+from gdiv.scenes.load import describe_access
 
 #: Assumed rate of a download, bytes per second; a modest line of 40 Mbit/s.
 DOWNLOAD_RATE = 5e6

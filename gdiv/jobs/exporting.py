@@ -14,7 +14,7 @@ from gdiv.base.safe_writing import Content, has_mark, write_results
 from gdiv.jobs.output_folder import check_outputs, not_written
 from gdiv.maps import TARGETS
 from gdiv.maps.periods import state_part_of_year
-from gdiv.maps.rounding import choose_unit, format_value
+from gdiv.maps.uncertainty import choose_unit, format_value
 
 #: Stores in the output of a command, or in a run, whose stack is its most accurate velocity.
 STORES = ("velocity.zarr", "products/stack/velocity.zarr", "products/velocity.zarr")
@@ -75,7 +75,7 @@ def _advise(target: str, path: Path, keep_flagged: bool, has_grid: bool) -> list
             return [*lines, "for the grid of a glacier directory, add: --grid gridded_data.nc"]
         append = "to_netcdf(gdir.get_filepath('gridded_data'), mode='a')"
         return [*lines, f"next: xarray.load_dataset({str(path)!r}).{append}"]
-    from gdiv.maps.ice_models import IGM_ERROR
+    from gdiv.maps.exports import IGM_ERROR
 
     with xr.open_dataset(path) as model:
         covered = float(model.uvelsurfobs.notnull().where(model.icemask > 0).mean())
@@ -104,7 +104,7 @@ def write_series(
     output: str,
 ) -> None:
     """Write the table and the figure of a series, and print what has changed."""
-    from gdiv.figures.series_plot import MAX_PANELS, plot_series  # loads Matplotlib
+    from gdiv.figures.graphs import MAX_PANELS, plot_series  # loads Matplotlib
 
     store = find_store(product)
     velocity = open_store(store)

@@ -18,38 +18,43 @@ import xarray as xr
 from numba.core import event
 
 import gdiv
-from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.errors import InputError, counted, redacted
 from gdiv.base.escaping import key_of
+from gdiv.base.parallel import connect, use_cluster
 from gdiv.catalog import services_of
 from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
-from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys
+from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys, score_stakes
 from gdiv.checks.stake_files import STAKES, read_stake_table
-from gdiv.checks.stake_scores import score_stakes
 from gdiv.checks.surveys import StakeError
 from gdiv.figures.report_contents import Context
-from gdiv.jobs.by_name import describe_cube, load_planned, mask_planned, provenance_of
-from gdiv.jobs.glacier_plan import GlacierPlan, plan_glacier
-from gdiv.jobs.output_folder import holding
-from gdiv.jobs.outputs import list_written, save_velocity
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.by_name import (
+    GlacierPlan,
+    describe_cube,
+    load_planned,
+    mask_planned,
+    plan_glacier,
+    provenance_of,
+)
+from gdiv.jobs.output_folder import Replaced, holding
 from gdiv.jobs.solving import (
+    list_written,
     load_if_small,
     remove_checkpoints,
+    save_velocity,
     solve_into,
     with_images,
     write_stack,
 )
 from gdiv.maps.field import Field
-from gdiv.maps.rounding import format_value
 from gdiv.maps.summaries import format_summary, summarise_pair
-from gdiv.scenes.companions import find_companion
+from gdiv.maps.uncertainty import format_value
 from gdiv.scenes.folder import OTHER_BAND, UNUSED_MASK, Folder
 from gdiv.scenes.folder_items import USES, format_fates
 from gdiv.scenes.folder_stack import OTHER_YEAR, open_folder
 from gdiv.scenes.grid import grid_crs, with_crs
 from gdiv.scenes.listing import LEFT_OUT
-from gdiv.stack.preparation import MIN_SIDE
+from gdiv.scenes.outlines import find_companion
+from gdiv.stack.one_block import MIN_SIDE
 from gdiv.stack.summary import format_stack
 
 #: File with the verdict on each scene of an archive, and its columns.

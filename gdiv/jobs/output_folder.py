@@ -1,4 +1,4 @@
-"""The output folder of a pair, a stack or a region: its lock, its record and its writing.
+"""A folder of results: its lock, its record, its writing, and the earlier files that it keeps.
 
 A command holds the folder while it works. It finishes all new files beside the earlier ones, and
 then swaps them, so a command that fails leaves the folder as it was. A killed one cannot tidy up.
@@ -7,30 +7,40 @@ unfinished, so that a folder with files of two commands never passes ``gdiv chec
 """
 
 import json
+import os
 import re
+import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
+from datetime import datetime
+from itertools import chain, count
 from pathlib import Path
 from typing import Any
 
 from gdiv.base.errors import StudyError, listed, not_writable
-from gdiv.base.files import hash_parts, read_record
+from gdiv.base.files import Location, hash_parts, list_files, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.base.hashes import describe_damage, measure
 from gdiv.base.safe_writing import (
     Content,
+    free_name,
     has_mark,
     is_kept_elsewhere,
     locked,
+    publish,
+    remove,
     remove_parts,
+    replacing,
     write_json,
     write_result,
     write_results,
 )
-from gdiv.jobs.replaced import Replaced
 from gdiv.maps import SPEED_STYLE, TARGETS
-from gdiv.maps.export import is_own_store
+from gdiv.maps.stores import is_own_store
+
+#: Folder of the results that commands have replaced.
+REPLACED = "replaced"
 
 #: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
 CHECKSUMS = "checksums.json"
@@ -42,6 +52,94 @@ OPTION = "-o"
 DATED = re.compile(r"-\d{4}")
 #: Default names of the files of ``gdiv series``.
 SERIES = ("series.csv", "series.png", "series.svg")
+
+
+@dataclass
+class Replaced:
+    """The place of the results that one command replaces. It has the layout of their folder."""
+
+    folder: Path
+    #: Remove results instead of keeping them.
+    overwrite: bool = False
+    #: Path of the place below that folder; by default a new one, named after the time.
+    name: str = ""
+
+    def __post_init__(self) -> None:
+        now = f"{datetime.now().astimezone():%Y-%m-%d_%H%M%S}"
+        self.name = self.name or f"{REPLACED}/{free_name(self.folder / REPLACED / now).name}"
+
+    @property
+    def place(self) -> Path:
+        """Folder of the kept results, which exists once there are any."""
+        return Path(os.path.normpath(self.folder / self.name))
+
+    def within(self, subfolder: str) -> "Replaced":
+        """Return the same place for the files of a subfolder."""
+        name = os.path.relpath(self.place / subfolder, self.folder / subfolder)
+        return Replaced(self.folder / subfolder, self.overwrite, name)
+
+    def set_aside(self, names: Iterable[str], root: Location | None = None) -> bool:
+        """Move results to the place, or remove them if they are overwritten; True if any was kept.
+
+        `names` are paths below the folder, or below another `root`, which then has its own place.
+        """
+        source, place = (root, root / self.name) if root else (self.folder, self.place)
+        present = [name for name in names if (source / name).exists()]
+        for name in present:
+            if not self.overwrite:
+                publish(source / name, _make_room(place / name))
+            remove(source / name)
+        return bool(present) and not self.overwrite
+
+    @contextmanager
+    def linking(self, names: Iterable[str]) -> Iterator[bool]:
+        """Give files a second name in the place, unless a block fails; yield whether there are any.
+
+        This ignores `overwrite`, since the files may be the user's.
+        """
+        present = [name for name in names if (self.folder / name).exists()]
+        copies: list[Path] = []
+        try:
+            for name in present:
+                if measure(self.place / name) != measure(self.folder / name):
+                    copies.append(Path(str(_make_room(self.place / name))))
+                    _link_all(self.folder / name, copies[-1])
+            yield bool(present)
+        except BaseException:
+            for copy in copies:
+                remove(copy)
+            if not list_files(self.place):
+                remove(self.place)
+                with suppress(OSError):
+                    self.place.parent.rmdir()
+            raise
+
+
+def _make_room(path: Location) -> Location:
+    """Create the folder of a path, and number its name if that is taken."""
+    if isinstance(path, Path):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        return free_name(path)
+    numbered = (path.with_stem(f"{path.stem}-{number}") for number in count(2))
+    return next(each for each in chain([path], numbered) if not each.exists())
+
+
+def _link_all(source: Path, target: Path) -> None:
+    """Give a file, or each file of a folder, a second name, which takes no space."""
+    with replacing(target) as partial:
+        if source.is_symlink():
+            partial.symlink_to(source.resolve())
+        elif source.is_dir():
+            shutil.copytree(source, partial, symlinks=True, copy_function=_link)
+        else:
+            _link(source, partial)
+
+
+def _link(source: str | Path, target: str | Path) -> None:
+    try:
+        os.link(source, target)
+    except OSError:  # not every disk has hard links
+        shutil.copy2(source, target)
 
 
 @contextmanager

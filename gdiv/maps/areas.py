@@ -1,8 +1,9 @@
-"""Means of a velocity over the trusted ice of polygons, and its values at points, with errors."""
+"""Means of a velocity over the same trusted ice of polygons, and its values at points."""
 
 import warnings
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
+from typing import NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -12,7 +13,7 @@ import xarray as xr
 from gdiv.base.errors import listed
 from gdiv.base.parallel import return_freed_memory
 from gdiv.maps.field import Field, ProductError, Samples, each_period
-from gdiv.maps.flags import is_trusted
+from gdiv.maps.flags import HALF, is_trusted
 from gdiv.maps.overlays import (
     CHECK_PLACE,
     NO_GEOMETRY,
@@ -21,10 +22,9 @@ from gdiv.maps.overlays import (
     read_features,
     tabulate_features,
 )
-from gdiv.maps.same_ice import LARGE_GAP, average_same_ice
-from gdiv.maps.standard_errors import error_of_mean, stated_length
+from gdiv.maps.uncertainty import error_of_mean, stated_length
 from gdiv.maps.years import annual_velocity, each_year, join_years
-from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask, Series
 
 SQUARE_METRES_PER_KM2 = 1e6
 #: Attribute of a stack with the km² of ice of which ``glacier_speed`` is the mean.
@@ -32,6 +32,13 @@ AVERAGED_AREA = "glacier_speed_area"
 ALL_ICE = "all ice"
 NO_ICE = "it contains no ice"
 IN_DOUBT = "its ice is in doubt; see the flags"
+
+#: Relative change by which hidden ice may differ from the ice that is seen: that of a usual year.
+UNSEEN_CHANGE = 0.1
+#: Share of hidden ice from which a period is named.
+LARGE_GAP = 0.2
+#: Passes of the fit of pattern and factors; gaps of half the ice then leave a ten-thousandth.
+PASSES = 12
 
 
 def average_areas(
@@ -191,3 +198,54 @@ def states_change(stack: xr.Dataset) -> bool:
     """Check whether a stack has its own series of speeds; that is not of a masked one's ice."""
     is_masked = "flags" not in stack or stack["flags"].dtype.kind == "f"
     return not is_masked and any("glacier_speed" in year.attrs for year in each_year(stack))
+
+
+class Means(NamedTuple):
+    """The mean of each period; NaN if it shows none of the ice, or most of it is in doubt."""
+
+    ice: Mask  # (samples,)
+    speed: Series
+    components: Series  # (periods, components)
+    hidden: Series  # share of the ice that a period does not show, or only in doubt
+
+    @property
+    def hidden_error(self) -> Series:
+        """Error of each speed from the ice that is hidden."""
+        return UNSEEN_CHANGE * self.hidden * self.speed
+
+
+def average_same_ice(vectors: Image, doubted: Mask) -> Means:
+    """Average vectors (periods, components, samples); a speed is a vector of one component.
+
+    The same ice is all that is trusted in any period. Where a period has a gap or a doubt in it,
+    the ice gets the flow of the other periods, at the level of that period's trusted ice.
+    """
+    known = np.isfinite(vectors.sum(1)) & ~doubted
+    ice = known.any(0)
+    count = ice.sum() or np.nan
+    known = known[:, ice]
+    filled = _fill_gaps(np.where(known[:, None], vectors[..., ice], 0), known)
+    # Scenes that contradict most of the ice, as in a surge, say nothing about its mean.
+    filled[~known.any(1) | (doubted[:, ice].sum(1) > HALF * count)] = np.nan
+    speed = np.linalg.norm(filled, axis=1).sum(1, float) / count
+    return Means(ice, speed, filled.sum(2, float) / count, (~known).sum(1) / count)
+
+
+def hidden_shares(speeds: Image) -> Series:
+    """Compute the share of the pixels that each period (periods, pixels) lacks."""
+    return np.asarray(np.isnan(speeds).sum(1) / max(speeds.shape[1], 1))
+
+
+def _fill_gaps(vectors: Image, known: Mask) -> Image:
+    """Fit one pattern times a factor for each period, and put that into the gaps, which are 0."""
+    if known.all():
+        return vectors
+    speeds = np.linalg.norm(vectors, axis=1)
+    factors = np.ones(len(vectors))
+    for _ in range(PASSES):
+        usual = speeds.sum(0) / (factors @ known).clip(1e-12)
+        factors = speeds.sum(1) / (known @ usual).clip(1e-12)
+    pattern = vectors.sum(0) / (factors @ known).clip(1e-12)
+    for period, factor, gaps in zip(vectors, factors, ~known, strict=True):
+        period[:, gaps] = factor * pattern[:, gaps]  # in place, since a large glacier has millions
+    return vectors

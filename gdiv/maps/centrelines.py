@@ -22,11 +22,11 @@ import xarray as xr
 from scipy import ndimage, sparse
 from scipy.sparse.csgraph import dijkstra
 
-from gdiv.maps.export import north_up
 from gdiv.maps.field import Field, Points, ProductError, each_period
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.overlays import CHECK_PLACE, Places, divide_line, read_places
-from gdiv.maps.trends import SIGNIFICANT
+from gdiv.maps.stores import north_up
+from gdiv.maps.uncertainty import SIGNIFICANT
 from gdiv.maps.years import change_maps, list_years, upgrade, without_years
 from gdiv.pixels.arrays import Image
 

@@ -12,8 +12,8 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
-from gdiv.maps.export import north_up
 from gdiv.maps.flags import has_flag, is_doubted
+from gdiv.maps.stores import north_up
 from gdiv.maps.years import upgrade, without_years
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.grid import require_crs

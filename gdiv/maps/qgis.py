@@ -18,15 +18,15 @@ from gdiv.base.parallel import return_freed_memory
 from gdiv.base.safe_writing import Content, encode_shapes, has_mark, write_results
 from gdiv.maps.centrelines import find_centreline
 from gdiv.maps.field import Field, ProductError
-from gdiv.maps.geotiffs import (
+from gdiv.maps.periods import with_own_period
+from gdiv.maps.product_files import (
     VELOCITY_LAYERS,
     create_geotiff,
     is_own_geotiff,
     warn_if_none_is_trusted,
     without_doubts,
 )
-from gdiv.maps.periods import with_own_period
-from gdiv.maps.trends import SIGNIFICANT
+from gdiv.maps.uncertainty import SIGNIFICANT
 from gdiv.maps.years import annual_velocity, is_stack, select_year
 from gdiv.pixels.arrays import Image
 

@@ -15,8 +15,8 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.maps.flags import FLAGS, HALF, has_flag
 from gdiv.maps.periods import own_periods, with_own_period, without_period
-from gdiv.maps.products import CHANGE_LAYERS, encode_as_cf, layer_attributes
-from gdiv.maps.standard_errors import speed_error
+from gdiv.maps.stores import CHANGE_LAYERS, encode_as_cf, layer_attributes
+from gdiv.maps.uncertainty import speed_error
 from gdiv.maps.years import each_year, with_years, without_years
 from gdiv.scenes.grid import grid_crs, meridian_convergence, require_crs, with_crs
 

@@ -13,8 +13,7 @@ from gdiv.maps.flags import HALF
 from gdiv.maps.gates import Column, cross_gates
 from gdiv.maps.overlays import CHECK_PLACE, Row, tabulate_features
 from gdiv.maps.periods import PART_OF_YEAR
-from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
-from gdiv.maps.trends import Change, judge_change
+from gdiv.maps.uncertainty import CORRELATION_LENGTH, Change, judge_change, stated_length
 from gdiv.maps.years import annual_velocity
 
 #: Kind of a feature, by the dimensions of its shape.

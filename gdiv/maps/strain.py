@@ -12,8 +12,7 @@ import xarray as xr
 
 from gdiv.maps.field import Field, Points, ProductError
 from gdiv.maps.periods import with_own_period
-from gdiv.maps.standard_errors import median_resolution
-from gdiv.maps.trends import SIGNIFICANT
+from gdiv.maps.uncertainty import SIGNIFICANT, median_resolution
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.grid import with_crs
 

@@ -18,10 +18,9 @@ import zarr
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import replacing
 from gdiv.maps.flags import FLAGS
-from gdiv.maps.products import encode_as_cf
+from gdiv.maps.stores import encode_as_cf
 from gdiv.maps.years import list_year_maps
-from gdiv.pixels.arrays import Mask, Series
-from gdiv.pixels.windows import Window, overlap, whole_of
+from gdiv.pixels.arrays import Mask, Series, Window, overlap, whole_of
 
 #: Side of a tile and of a chunk, pixels. With ten years, all maps of a tile take 100 MB.
 TILE = 512

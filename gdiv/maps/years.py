@@ -16,7 +16,7 @@ from xarray.core import indexing
 
 from gdiv.base.errors import InputError
 from gdiv.maps.periods import PERIODS, own_periods, with_own_period
-from gdiv.maps.standard_errors import CORRELATION_LENGTH, stated_length
+from gdiv.maps.uncertainty import CORRELATION_LENGTH, stated_length
 from gdiv.pixels.arrays import Series
 
 #: Maps that a stack has for each year.

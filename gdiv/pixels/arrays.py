@@ -1,4 +1,4 @@
-"""Array types whose names imply the shape; ``H`` and ``W`` are the rows and columns of an image."""
+"""Array types whose names imply the shape, windows of a grid, and robust statistics."""
 
 import numbers
 from typing import Any, TypeAlias
@@ -22,6 +22,14 @@ Layers: TypeAlias = npt.NDArray[np.floating[Any]]
 Series: TypeAlias = npt.NDArray[np.floating[Any]]
 #: ``(N,)``, whole numbers, such as the season or the orbit of each scene.
 Integers: TypeAlias = npt.NDArray[np.int64]
+
+#: Rows and columns.
+Window = tuple[slice, slice]
+
+#: Ratio of the standard deviation of a normal distribution to its median absolute deviation.
+NORMAL_CONSISTENCY = 1.4826
+#: Minimum length of a true vector, to avoid division by zero.
+MIN_LENGTH = 1e-6
 
 
 def as_image(values: Any) -> Image:
@@ -49,3 +57,70 @@ def as_image(values: Any) -> Image:
     if isinstance(fill, numbers.Real):
         image = np.where(array == fill, dtype(np.nan), image)
     return image
+
+
+def pixel_grid(shape: tuple[int, int], dtype: type = np.float32) -> Points:
+    """Column and row of each pixel, ``(2, H, W)``; float32 is exact up to 16 million rows."""
+    rows, columns = np.indices(shape, dtype)
+    return np.stack([columns, rows])
+
+
+def whole_of(shape: tuple[int, ...]) -> Window:
+    """Return the window of a whole grid."""
+    return slice(0, shape[0]), slice(0, shape[1])
+
+
+def shape_of(window: Window) -> tuple[int, int]:
+    """Count the rows and the columns of a window."""
+    rows, columns = window
+    return max(rows.stop - rows.start, 0), max(columns.stop - columns.start, 0)
+
+
+def overlap(window: Window, other: Window, margin: int = 0) -> Window:
+    """Find the part of a window, widened by a margin, that lies in another; it may be empty."""
+    rows, columns = (
+        slice(max(a.start - margin, b.start), min(a.stop + margin, b.stop))
+        for a, b in zip(window, other, strict=True)
+    )
+    return rows, columns
+
+
+def meet(window: Window, other: Window) -> bool:
+    """Check whether two windows share a pixel."""
+    return all(shape_of(overlap(window, other)))
+
+
+def within(window: Window, outer: Window) -> Window:
+    """Count a window from the corner of one that contains it."""
+    rows, columns = (
+        slice(a.start - b.start, a.stop - b.start) for a, b in zip(window, outer, strict=True)
+    )
+    return rows, columns
+
+
+def nmad(values: npt.NDArray[Any], centre: float | None = None) -> float:
+    """Normalised median absolute deviation of the finite values; NaN without any.
+
+    Höhle and Höhle (2009), https://doi.org/10.1016/j.isprsjprs.2009.02.003. The centre is the
+    median by default; with zero, an offset common to all values counts as deviation.
+    """
+    values = values[np.isfinite(values)]
+    if not values.size:
+        return float("nan")
+    middle = np.median(values) if centre is None else centre
+    return float(NORMAL_CONSISTENCY * np.median(np.abs(values - middle)))
+
+
+def pool_components(x: npt.ArrayLike, y: npt.ArrayLike) -> npt.NDArray[Any] | float:
+    """Root mean square of two components, such as the spreads along both axes."""
+    return np.hypot(x, y) / np.sqrt(2)
+
+
+def along_flow_ratio(flow: Flow, truth: Flow, moving: Mask) -> Series:
+    """Component of a flow along the true flow, relative to the true length; 1 without bias.
+
+    Only the `moving` pixels are returned, since slow ones do not constrain the ratio.
+    """
+    projection = flow[0] * truth[0] + flow[1] * truth[1]
+    length = np.maximum(np.hypot(truth[0], truth[1]), MIN_LENGTH)
+    return (projection / length**2)[moving]

@@ -11,10 +11,10 @@ from typing import Any
 import numpy as np
 import xarray as xr
 
-from gdiv.base.home import expand_home
+from gdiv.base.files import expand_home
 from gdiv.base.safe_writing import require_replaceable, write_result
-from gdiv.maps.export import is_own_store
 from gdiv.maps.flags import HALF
+from gdiv.maps.stores import is_own_store
 from gdiv.pixels.arrays import Flow, Image, Integers, Mask
 from gdiv.pixels.cells import PATCH, distance_from, local_mean
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames, find_stationary, list_pairs, plan_frames
@@ -22,8 +22,7 @@ from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.stack.averaging import Periods
 from gdiv.stack.fitting import Settings
-from gdiv.stack.one_block import Block
-from gdiv.stack.preparation import MIN_SIDE
+from gdiv.stack.one_block import MIN_SIDE, Block
 from gdiv.stack.product import SolvedStack, with_crs_of
 from gdiv.stack.scene_contrast import Scenes
 

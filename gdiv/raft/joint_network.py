@@ -23,9 +23,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from gdiv.pixels.arrays import Image, Mask, Series
+from gdiv.pixels.arrays import Image, Mask, Series, Window
 from gdiv.pixels.cells import PATCH, number_cells, pool
-from gdiv.pixels.windows import Window
 from gdiv.raft.joint_costs import LONG, MAIN, SHORT, FramePair, Frames, sum_costs
 from gdiv.raft.layers import RaftConfig, Update, Upsampling
 

@@ -18,11 +18,10 @@ from scipy import ndimage
 
 from gdiv.base.parallel import counting_blocks, stream_tasks, without_nested_threads
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, has_flag
-from gdiv.maps.standard_errors import speed_error
+from gdiv.maps.uncertainty import speed_error
 from gdiv.maps.years import REPEATS_LABEL, change_maps
-from gdiv.pixels.arrays import Flow, Image
+from gdiv.pixels.arrays import Flow, Image, Window, overlap, whole_of, within
 from gdiv.pixels.cells import PATCH, local_mean, spread
-from gdiv.pixels.windows import Window, overlap, whole_of, within
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.joint_costs import Frames
 from gdiv.raft.joint_labels import Labels, Lesson
@@ -30,9 +29,9 @@ from gdiv.raft.joint_network import Costs, JointRaft, Volume
 from gdiv.raft.weights import check_runnable
 from gdiv.scenes.own_cube import restore_order
 from gdiv.stack.assembly import along_paths, fade_frame, limit_of_error
-from gdiv.stack.assumptions import warn_of_notes
 from gdiv.stack.averaging import Periods
 from gdiv.stack.one_block import Block
+from gdiv.stack.verdict import warn_of_notes
 
 #: Name of the method in results.
 JOINT_RAFT = "joint-raft"

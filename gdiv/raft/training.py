@@ -27,7 +27,7 @@ import torch
 from torch.utils.data import default_collate
 from tqdm import tqdm
 
-from gdiv.base.home import expand_home
+from gdiv.base.files import expand_home
 from gdiv.pixels.arrays import Series
 from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
 from gdiv.raft.optimiser import Muon, load_checkpoint, read_progress, set_aside, write_checkpoint

@@ -14,8 +14,8 @@ from safetensors import SafetensorError, safe_open
 from safetensors.torch import save
 
 from gdiv.base.errors import FixableError
+from gdiv.base.files import expanding_home
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
-from gdiv.base.home import expanding_home
 from gdiv.base.safe_writing import has_mark, write_result
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig

@@ -25,17 +25,15 @@ from gdiv.base.escaping import encode_csv, escape_figure
 from gdiv.base.files import hash_file, read_record
 from gdiv.base.hashes import hash_values
 from gdiv.base.safe_writing import Content, encode_shapes, remove
-from gdiv.figures.region_page import MAX_CELLS, render_atlas_page
+from gdiv.figures.report import MAX_CELLS, render_atlas_page
 from gdiv.figures.report_contents import REPORT
 from gdiv.figures.style import QUANTITY, SPEED, styled
-from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, is_unfinished
-from gdiv.jobs.outputs import save_product
-from gdiv.jobs.replaced import Replaced
-from gdiv.maps.export import STORE
+from gdiv.jobs.output_folder import CHECKSUMS, Replaced, check_outputs, is_unfinished
+from gdiv.jobs.solving import save_product
 from gdiv.maps.field import find_ice
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import PART_OF_YEAR
-from gdiv.maps.products import CF_ATTRIBUTES
+from gdiv.maps.stores import CF_ATTRIBUTES, STORE
 from gdiv.maps.tiled import (
     StoredMap,
     Tile,
@@ -45,8 +43,7 @@ from gdiv.maps.tiled import (
     write_tiles,
 )
 from gdiv.maps.years import without_years
-from gdiv.pixels.arrays import Series
-from gdiv.pixels.windows import Window, meet, overlap, within
+from gdiv.pixels.arrays import Series, Window, meet, overlap, within
 from gdiv.region.folders import ATLAS, OUTLINE, PAGE, PRODUCTS, TABLE, list_sheets
 from gdiv.scenes.grid import box_polygon, with_crs
 from gdiv.scenes.stac_items import MARKS

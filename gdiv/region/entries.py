@@ -16,15 +16,15 @@ from gdiv.base.files import hash_file, read_text
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.safe_writing import remove_parts, replacing, write_shapes
 from gdiv.catalog import Season
-from gdiv.jobs.glacier_plan import parse_season
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.by_name import parse_season
+from gdiv.jobs.output_folder import Replaced
 from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.region.folders import ATLAS
-from gdiv.scenes.by_place import find_climate
+from gdiv.scenes.choose import find_climate
 from gdiv.scenes.grid import box_polygon, choose_projection
 from gdiv.scenes.masks import SURROUNDINGS
+from gdiv.scenes.namesakes import match_names, suggest_names
 from gdiv.scenes.outlines import RGI_COLUMNS, middle_of_years, read_inventory
-from gdiv.scenes.spelling import match_names, suggest_names
 
 #: Default minimum area of a glacier, km².
 MIN_AREA = 1.0

@@ -6,8 +6,7 @@ from pathlib import Path
 from gdiv.base.errors import StudyError, listed
 from gdiv.catalog import load_catalog
 from gdiv.jobs import output_folder
-from gdiv.jobs.output_folder import CHECKSUMS, check_outputs, holding
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import CHECKSUMS, Replaced, check_outputs, holding
 from gdiv.study import upkeep
 from gdiv.study.opening import read_request
 from gdiv.study.records import ResultFolder

@@ -18,15 +18,13 @@ from gdiv.base.hashes import hash_values
 from gdiv.base.installation import code_hash
 from gdiv.base.parallel import load_in_task
 from gdiv.catalog import Glacier, load_catalog
-from gdiv.pixels.windows import Window
+from gdiv.pixels.arrays import Window
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.archive_stack import ArchiveStack
-from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.choose import most_scenes_of
-from gdiv.scenes.clouds import with_masks
-from gdiv.scenes.grid import study_grid
+from gdiv.scenes.choose import grid_of_items, most_scenes_of
+from gdiv.scenes.cube import with_masks
+from gdiv.scenes.grid import cover, study_grid
 from gdiv.scenes.masks import make_masks
-from gdiv.scenes.placing import cover
 from gdiv.scenes.sources import default_source, resolve_source
 from gdiv.study.site import Site
 

@@ -12,19 +12,18 @@ import pandas as pd
 import shapely
 import yaml
 
-from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError, StudyError, UnreachableError, counted
 from gdiv.base.escaping import write_csv
 from gdiv.base.files import read_text
 from gdiv.base.hashes import measure
 from gdiv.base.installation import OWN_CATALOG, environment
+from gdiv.base.parallel import connect, use_cluster
 from gdiv.base.safe_writing import remove_parts, replacing
 from gdiv.catalog import Glacier, Profile, load_catalog, own_catalog
+from gdiv.jobs.by_name import parse_years
 from gdiv.jobs.costs import estimate_stack
-from gdiv.jobs.glacier_plan import parse_years
-from gdiv.jobs.output_folder import holding
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced, holding
 from gdiv.region.entries import MIN_AREA, Selection, select_glaciers, write_catalog
 from gdiv.region.folders import ATLAS, PAGE, PLAN, SUMMARY, TABLE, list_sheets
 from gdiv.region.groups import ONE_DATE, Group, group_glaciers

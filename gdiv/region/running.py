@@ -31,14 +31,13 @@ from gdiv.base.installation import environment
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.base.safe_writing import encode_shapes, write_json
 from gdiv.catalog import load_catalog
-from gdiv.jobs.output_folder import holding, mark_unfinished, write_outputs
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced, holding, mark_unfinished, write_outputs
 from gdiv.jobs.solving import Solved, write_stack
 from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.maps.field import Field
 from gdiv.maps.flags import GCOS_GOAL, GCOS_THRESHOLD, is_trusted, share_within
-from gdiv.maps.headline import find_headline
-from gdiv.maps.rounding import format_value
+from gdiv.maps.summaries import find_headline
+from gdiv.maps.uncertainty import format_value
 from gdiv.region.atlas import SUMMARY_FILES, plan_summary, write_atlas
 from gdiv.region.folders import MAKER, OUTLINE, PRODUCTS, SUMMARY
 from gdiv.region.groups import INPUTS, Group, group_glaciers

@@ -17,16 +17,14 @@ from gdiv.maps.field import find_ice
 from gdiv.maps.flags import is_trusted
 from gdiv.maps.tiled import blank_of, list_maps
 from gdiv.maps.years import each_year
-from gdiv.pixels.arrays import Mask
-from gdiv.pixels.windows import within
+from gdiv.pixels.arrays import Mask, within
 from gdiv.region.groups import Group
-from gdiv.scenes.archive_cube import select_clear
-from gdiv.scenes.archive_stack import NO_ICE
+from gdiv.scenes.archive_stack import NO_ICE, select_clear
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.scenes.stac_items import is_synthetic
 from gdiv.stack.product import describe_problem
 from gdiv.stack.seasons import Timeline
-from gdiv.stack.statement import Errors, relative_to_speed, with_change
+from gdiv.stack.summary import Errors, relative_to_speed, with_change
 from gdiv.stack.verdict import give_verdict, shows_motion, withhold_motion
 
 

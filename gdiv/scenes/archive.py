@@ -26,11 +26,9 @@ from gdiv.base.errors import (
 )
 from gdiv.catalog import Glacier, Source, load_catalog
 from gdiv.scenes import downloads
-from gdiv.scenes.grid import box_polygon, grid_crs
-from gdiv.scenes.item_files import make_links_absolute, read_collection
-from gdiv.scenes.item_tables import refuse_link
-from gdiv.scenes.placing import metric_grid
+from gdiv.scenes.grid import box_polygon, grid_crs, metric_grid
 from gdiv.scenes.rasters import is_remote, list_layers
+from gdiv.scenes.sources import make_links_absolute, read_collection
 from gdiv.scenes.stac_items import (
     FILLED,
     Item,
@@ -39,6 +37,7 @@ from gdiv.scenes.stac_items import (
     read_box,
     read_id,
     read_time,
+    refuse_link,
 )
 
 if TYPE_CHECKING:

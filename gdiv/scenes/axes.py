@@ -25,8 +25,14 @@ from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date
-from gdiv.scenes.grid import GRID_MAPPING, GRID_TOLERANCE, crs_name, without_cf_notes
-from gdiv.scenes.placing import PIXEL_POSITIONS, make_grid
+from gdiv.scenes.grid import (
+    GRID_MAPPING,
+    GRID_TOLERANCE,
+    PIXEL_POSITIONS,
+    crs_name,
+    make_grid,
+    without_cf_notes,
+)
 
 #: Names of each axis in lower case, and values of its CF attributes.
 AXES = {

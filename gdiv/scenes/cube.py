@@ -1,13 +1,19 @@
-"""Turn a table of files into one lazy cube, whatever its source."""
+"""Open a table of files as one lazy cube, and hide its clouds by one rule for all sources.
+
+Every kind of classification is first reduced to a *view*, with one code for each pixel.
+"""
 
 from collections.abc import Sequence
+from functools import cache, partial, reduce
 from typing import Any
 
 import dask.array as da
 import numpy as np
+import numpy.typing as npt
 import pandas as pd
 import xarray as xr
 
+from gdiv.base.parallel import load_in_task
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.fetch import (
     Lattice,
@@ -19,6 +25,7 @@ from gdiv.scenes.fetch import (
 )
 from gdiv.scenes.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale, pixel_centres
 from gdiv.scenes.load import File
+from gdiv.scenes.masks import MIN_WATER_FRACTION
 from gdiv.scenes.passes import complete_orbits, join_tiles, lay_over
 from gdiv.scenes.sensors import CLASSES, OFFSET, describe_sensors
 
@@ -30,6 +37,26 @@ TOO_DARK = -0.01
 
 #: Attributes of the coordinate ``resolution``.
 RESOLUTION = {"units": "m", "long_name": "size of the scene's own pixels"}
+
+View = npt.NDArray[np.uint8]
+
+#: Codes of a view. From `BARE` on, they show the ground; `SNOW` may be bare ice too.
+UNKNOWN, HIDDEN, BARE, SHADE, SNOW, WATER = np.arange(6, dtype=np.uint8)
+
+#: Clear part below which a scene is overcast. It is low, so that a bare tongue keeps a scene whose
+#: snow is classified as cloud.
+OVERCAST = 0.1
+
+#: Scenes that a season keeps whatever their classification, which can fail on a whole ice cap.
+#: Three seasons then have more than the eight scenes that a stack needs.
+MIN_SCENES = 4
+
+#: Part of the scenes in which a pixel must be clear for its masks to count. Overcast scenes are
+#: left out before, so real cloud seldom hides one place in most.
+SELDOM = 1 / 3
+
+#: Classified scenes from which that is judged.
+ENOUGH_MASKS = 6
 
 
 def open_files(
@@ -119,3 +146,90 @@ def _find_excess(chunk: Any, lattice: Lattice) -> Image:
     with advising_to_fetch():
         samples = [thin_out(read_tiles(tiles, lattice, each), lattice) for each in lattice.squares]
     return np.array([OFFSET if is_too_dark(np.concatenate(samples)) else 0], np.float32)
+
+
+def to_view(classes: npt.NDArray[Any], kind: str) -> View:
+    """Reduce a classification of a kind in `CLASSES`, with NaN for no data, to a view."""
+    numbers = np.where(np.isnan(classes), CLASSES[kind].void, classes).astype(np.uint16)
+    return _tabulate_views(kind).take(numbers)
+
+
+@cache
+def _tabulate_views(kind: str) -> View:
+    meaning, numbers = CLASSES[kind], np.arange(2**16)
+
+    def has(*values: int | None) -> Any:
+        known = [value for value in values if value is not None]
+        if meaning.is_bits:
+            return numbers & sum(1 << bit for bit in known) > 0
+        return np.isin(numbers, known)
+
+    is_hidden = has(*meaning.ground) if meaning.is_bits else ~has(*meaning.ground)
+    cases = {
+        UNKNOWN: numbers == meaning.void,
+        HIDDEN: is_hidden,
+        WATER: has(meaning.water),
+        SNOW: has(meaning.snow),
+        SHADE: has(meaning.shade),
+    }
+    return np.select(list(cases.values()), list(cases), BARE).astype(np.uint8)
+
+
+def read_views(cube: xr.Dataset) -> xr.Variable | None:
+    """Reduce the classifications of a cube, named by their kind, lazily; None without one."""
+    views = [
+        xr.apply_ufunc(
+            partial(to_view, kind=kind),
+            cube[kind].variable,
+            dask="parallelized",
+            output_dtypes=[np.uint8],
+        )
+        for kind in CLASSES
+        if kind in cube
+    ]
+    # A cube of several sensors has each scene's classes in one of its variables.
+    return reduce(lambda a, b: a.where((a != UNKNOWN) & (b != HIDDEN), b), views) if views else None
+
+
+def are_overcast(clear: pd.Series, ranks: pd.Series) -> pd.Series:
+    """Mark the scenes that are hidden nearly everywhere, unless they rank among a season's best."""
+    return (clear < OVERCAST) & (ranks > MIN_SCENES)
+
+
+def hide_clouds(cube: xr.Dataset) -> xr.Dataset:
+    """Replace the classifications of a cube by gaps in its ``reflectance``, and by ``water``.
+
+    Only the classifications are read now. Scenes that are ``overcast`` are hidden as a whole.
+    Pixels that most other scenes hide stay visible, since bright ice is often taken for cloud; the
+    stack gives little weight to a real one.
+    """
+    views = read_views(cube)
+    if views is None:
+        return cube
+    overcast = _find_overcast(views, pd.DatetimeIndex(cube.time.values))
+    shown = views.isel(scene=~overcast.values)
+    marks = (shown > UNKNOWN, shown >= BARE, shown == WATER)
+    known, clear, water = load_in_task([each.sum("scene", dtype=np.uint16) for each in marks])
+    counts = (known < ENOUGH_MASKS) | (clear >= np.float32(SELDOM) * known)
+    counts = counts.chunk(views.chunksizes) if views.chunks else counts
+    is_hidden = xr.DataArray((views == HIDDEN) & counts | overcast)
+    is_water = (water > 0) & (water >= np.float32(MIN_WATER_FRACTION) * clear)
+    visible = cube.assign(reflectance=cube.reflectance.where(~is_hidden), water=is_water)
+    return visible.drop_vars(CLASSES, errors="ignore").assign_coords(overcast=overcast)
+
+
+def _find_overcast(views: xr.Variable, times: pd.DatetimeIndex) -> xr.Variable:
+    counts = [each.sum(("y", "x")) for each in (views > UNKNOWN, views == HIDDEN)]
+    known, hidden = (each.values for each in load_in_task(counts))
+    # A date without any class, such as an empty one, has no rank.
+    clear = pd.Series(1 - hidden / known.clip(1)).where(known > 0)
+    ranks = clear.groupby(times.year).rank(method="first", ascending=False)
+    return xr.Variable("scene", are_overcast(clear, ranks).to_numpy())
+
+
+def with_masks(cube: xr.Dataset, masks: xr.Dataset) -> xr.Dataset:
+    """Add masks on the same pixels to a cube; its ``water`` is no stable ground."""
+    layers = {name: layer.variable for name, layer in masks.items()}
+    if "water" in cube and cube.water.ndim == 2 and "stable" in layers:
+        layers["stable"] = layers["stable"].copy(data=masks.stable.values & ~cube.water.values)
+    return cube.drop_vars(["water", "overcast"], errors="ignore").assign(layers)

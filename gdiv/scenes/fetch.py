@@ -26,18 +26,19 @@ from rasterio.io import DatasetReader
 from gdiv.base.errors import FixableError, short_message
 from gdiv.base.files import cache_folder, hash_parts
 from gdiv.base.safe_writing import replacing
-from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.windows import Window, shape_of
-from gdiv.scenes.access import (
+from gdiv.pixels.arrays import Image, Mask, Window, shape_of
+from gdiv.scenes.grid import cover
+from gdiv.scenes.load import (
+    CHUNK,
     HEADER,
+    File,
     bucket_options,
     describe_access,
     list_causes,
+    read_numbers,
     request_numbers,
     sign_link,
 )
-from gdiv.scenes.load import CHUNK, File, read_numbers
-from gdiv.scenes.placing import cover
 from gdiv.scenes.rasters import DamageError, gdal_options, is_remote, open_raster
 from gdiv.scenes.sensors import CLASSES
 

@@ -18,8 +18,7 @@ import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import InputError, check_limit, counted, short_message
-from gdiv.scenes.companions import SCENE_LIST
-from gdiv.scenes.item_files import read_collection
+from gdiv.scenes.grid import SIMILAR, metric_grid
 from gdiv.scenes.listing import (
     BY_NUMBER,
     CHOOSE_BAND,
@@ -47,7 +46,7 @@ from gdiv.scenes.listing import (
     scene_key,
 )
 from gdiv.scenes.load import FILL_VALUES, hide_voids
-from gdiv.scenes.placing import SIMILAR, metric_grid
+from gdiv.scenes.outlines import SCENE_LIST
 from gdiv.scenes.rasters import (
     DamageError,
     Layer,
@@ -57,6 +56,7 @@ from gdiv.scenes.rasters import (
     reporting_damage,
 )
 from gdiv.scenes.sensors import mask_kind, orbit_in_name, parse_baseline
+from gdiv.scenes.sources import read_collection
 from gdiv.scenes.stac_items import Properties, dictionary
 
 #: Fates of an image and of a classification until there is a better reason.

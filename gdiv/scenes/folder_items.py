@@ -16,12 +16,11 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import InputError, counted
 from gdiv.base.files import read_record
 from gdiv.base.safe_writing import free_name, write_json
-from gdiv.scenes.companions import COMPANION_NAMES, find_companions
-from gdiv.scenes.elevation import TERRAIN_FILE
 from gdiv.scenes.folder import Folder
-from gdiv.scenes.grid import box_polygon, crs_name, grid_crs
+from gdiv.scenes.grid import box_polygon, crs_name, describe_difference, grid_crs
 from gdiv.scenes.listing import FIRST_BAND, GUESSED
-from gdiv.scenes.placing import describe_difference
+from gdiv.scenes.outlines import COMPANION_NAMES, find_companions
+from gdiv.scenes.regridding import TERRAIN_FILE
 from gdiv.scenes.sensors import CLASSES
 from gdiv.scenes.stac_items import ALIGNED, OWN_SCALE
 

@@ -14,19 +14,13 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError, check_limit, counted, listed
-from gdiv.base.home import expanding_home
+from gdiv.base.files import expanding_home
 from gdiv.base.parallel import in_parallel
-from gdiv.scenes.clouds import hide_clouds, with_masks
-from gdiv.scenes.companions import find_companion
-from gdiv.scenes.cube import has_stated_offset, is_too_dark, open_files
-from gdiv.scenes.elevation import TERRAIN_FILE, open_elevation
+from gdiv.scenes.cube import has_stated_offset, hide_clouds, is_too_dark, open_files, with_masks
+from gdiv.scenes.dates import select_seasons
 from gdiv.scenes.fetch import Lattice
 from gdiv.scenes.folder import Folder, Search
-from gdiv.scenes.listing import DAMAGED, GUESSED, LEFT_OUT, ONLY, Row, group_by
-from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, draw_masks
-from gdiv.scenes.outlines import read_area
-from gdiv.scenes.passes import are_newest, find_passes
-from gdiv.scenes.placing import (
+from gdiv.scenes.grid import (
     KERNEL,
     SIMILAR,
     cover,
@@ -34,8 +28,12 @@ from gdiv.scenes.placing import (
     describe_difference,
     spanning_grid,
 )
+from gdiv.scenes.listing import DAMAGED, GUESSED, LEFT_OUT, ONLY, Row, group_by
+from gdiv.scenes.masks import SURROUNDINGS, UNSTABLE_FILE, draw_masks
+from gdiv.scenes.outlines import find_companion, read_area
+from gdiv.scenes.passes import are_newest, find_passes
 from gdiv.scenes.rasters import SYNTHETIC_MARK, DamageError, Layer, check_pixels, reporting_damage
-from gdiv.scenes.season_names import select_seasons
+from gdiv.scenes.regridding import TERRAIN_FILE, open_elevation
 from gdiv.scenes.sensors import CLASSES, FURTHER_BANDS
 
 #: Fate of the files outside the chosen years.

@@ -12,13 +12,12 @@ from typing import TypeAlias
 import geopandas as gpd
 
 from gdiv.base.errors import InputError, redacted
-from gdiv.base.home import expand_home
+from gdiv.base.files import expand_home
 from gdiv.catalog import Inventory, Services, load_catalog
 from gdiv.scenes import rgi
-from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.masks import SURROUNDINGS
 from gdiv.scenes.namesakes import name_countries, select_named
-from gdiv.scenes.outlines import Shapes, read_inventory
+from gdiv.scenes.outlines import VECTOR_SUFFIXES, Shapes, read_inventory
 from gdiv.scenes.rgi import NEAR, InventoryError, box_around, measure_area, parse_identifier
 
 #: A name, an identifier, a longitude and a latitude, or an outline.

@@ -17,9 +17,8 @@ import pandas as pd
 
 from gdiv.base.errors import InputError
 from gdiv.pixels.enlargement import ENLARGED, SIDE, measure_enlargement
-from gdiv.scenes.companions import SCENE_LIST, find_companion
 from gdiv.scenes.dates import date_in_name, plain_text
-from gdiv.scenes.elevation import TERRAIN_FILE
+from gdiv.scenes.outlines import SCENE_LIST, find_companion
 from gdiv.scenes.rasters import (
     DRIVERS,
     OWN_FILE,
@@ -29,9 +28,9 @@ from gdiv.scenes.rasters import (
     open_raster,
     stored_file,
 )
+from gdiv.scenes.regridding import TERRAIN_FILE
 from gdiv.scenes.sensors import CLEANED, MASK_NAME, find_band, is_mask, parse_orbit, rank_name
-from gdiv.scenes.sheets import read_sheet
-from gdiv.scenes.tables import Table, as_text
+from gdiv.scenes.tables import Table, as_text, read_sheet
 
 #: Endings of GeoTIFF, and of the JPEG 2000 of Sentinel-2 products.
 SUFFIXES = (".tif", ".tiff", ".jp2")

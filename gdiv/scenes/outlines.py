@@ -1,4 +1,4 @@
-"""Read outlines and other polygons from any vector file, for a pair, a study or a region alike."""
+"""Find and read outlines and other polygons in any vector file, for a pair, a study or a region."""
 
 import io
 import json
@@ -16,12 +16,28 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit, redacted
-from gdiv.base.home import expand_home
+from gdiv.base.files import expand_home
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
-from gdiv.scenes.companions import VECTOR_SUFFIXES
 from gdiv.scenes.downloads import fetch_file, refuse_password
 from gdiv.scenes.grid import box_polygon, grid_crs
 from gdiv.scenes.ice_selection import LAYER, select_ice, select_layers
+
+#: Suffixes of vector files and of tables, in order of preference.
+VECTOR_SUFFIXES = (".shp", ".gpkg", ".geojson", ".json", ".fgb", ".kml", ".kmz", ".gml", ".zip")
+TABLE_SUFFIXES = (".csv", ".xlsx", ".xlsm", ".tsv", ".txt", ".xls", ".ods")
+
+#: Usual name of the table with the dates and orbits of files.
+SCENE_LIST = "scenes.csv"
+
+#: Usual name of each companion, and its other suffixes.
+COMPANION_NAMES = {
+    "outline.geojson": VECTOR_SUFFIXES,
+    "stable.geojson": VECTOR_SUFFIXES,
+    "rock.geojson": VECTOR_SUFFIXES,
+    "unstable.geojson": VECTOR_SUFFIXES,
+    "stakes.geojson": (".csv", ".xlsx", *VECTOR_SUFFIXES, *TABLE_SUFFIXES),
+    SCENE_LIST: TABLE_SUFFIXES[:4],
+}
 
 #: A file, or shapes with a CRS.
 Shapes: TypeAlias = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
@@ -35,6 +51,19 @@ TOLERANCE = 0.02
 POLYGONS = ("Polygon", "MultiPolygon", "GeometryCollection")
 #: Columns of the identifier in the Randolph Glacier Inventory, versions 5 to 7, in lower case.
 RGI_COLUMNS = ("rgiid", "rgi_id")
+
+
+def find_companions(folder: Path, name: str) -> list[Path]:
+    """Find the files of a name in any case and with its other suffixes, the preferred one first."""
+    usual = Path(name.lower())
+    names = [usual.name, *(usual.stem + suffix for suffix in COMPANION_NAMES.get(name, ()))]
+    files = [path for path in folder.glob("*") if path.name.lower() in names and path.exists()]
+    return sorted(files, key=lambda path: (names.index(path.name.lower()), path.name != name))
+
+
+def find_companion(folder: Path, name: str) -> Path | None:
+    """Find the file that is read as a companion."""
+    return next(iter(find_companions(folder, name)), None)
 
 
 def read_outline(path: str | Path | list[str], glacier: Glacier, grid: GeoBox) -> gpd.GeoDataFrame:

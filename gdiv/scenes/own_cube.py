@@ -31,12 +31,19 @@ from gdiv.scenes.axes import (
     place,
     with_yx,
 )
-from gdiv.scenes.clouds import hide_clouds, with_masks
-from gdiv.scenes.grid import lazy_if_large, map_scale, pixel_centres
+from gdiv.scenes.cube import hide_clouds, with_masks
+from gdiv.scenes.grid import (
+    describe_difference,
+    is_metric,
+    lazy_if_large,
+    map_scale,
+    metric_grid,
+    pixel_centres,
+    upright,
+)
 from gdiv.scenes.load import FILL_VALUES
 from gdiv.scenes.own_masks import Masks, align_masks, layer_role
 from gdiv.scenes.passes import are_newest, complete_orbits, find_passes, join_tiles, number_terrains
-from gdiv.scenes.placing import describe_difference, is_metric, metric_grid, upright
 from gdiv.scenes.rasters import CORNER, SYNTHETIC_MARK, find_frame
 from gdiv.scenes.regridding import NODATA_KEYS, decode, describe_resampling, is_on_earth, resample
 from gdiv.scenes.sensors import (

@@ -19,13 +19,19 @@ from rasterio.enums import Resampling
 from gdiv.base.errors import InputError, listed, redacted
 from gdiv.pixels.arrays import Mask
 from gdiv.scenes.axes import place, with_yx
-from gdiv.scenes.elevation import open_elevation, to_elevation
-from gdiv.scenes.grid import EAGER_PIXELS, lazy_if_large
+from gdiv.scenes.grid import EAGER_PIXELS, describe_difference, lazy_if_large
 from gdiv.scenes.masks import draw_masks, ground_beyond
 from gdiv.scenes.outlines import read_area
-from gdiv.scenes.placing import describe_difference
 from gdiv.scenes.rasters import DRIVERS
-from gdiv.scenes.regridding import Map, decode, is_on_earth, read_part, regrid
+from gdiv.scenes.regridding import (
+    Map,
+    decode,
+    is_on_earth,
+    open_elevation,
+    read_part,
+    regrid,
+    to_elevation,
+)
 
 #: A dataset or a dictionary of layers by their names in `LAYER_NAMES`, or the ice alone.
 Masks: TypeAlias = Mapping[Any, Any] | xr.DataArray | gpd.GeoDataFrame | str | Path

@@ -27,8 +27,13 @@ from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import with_scene_ids
 from gdiv.base.parallel import load_in_task, map_tasks, showing_progress
 from gdiv.pixels.arrays import Mask
-from gdiv.scenes.ground_agreement import describe_moving_ground, register_quickly
-from gdiv.scenes.shifts import MAX_SPREAD, MIN_BLOCKS, measure_shift as measure_shift
+from gdiv.scenes.shifts import (
+    MAX_SPREAD,
+    MIN_BLOCKS,
+    describe_moving_ground,
+    measure_shift as measure_shift,
+    register_quickly,
+)
 
 #: Pixels of all pairs that one machine registers at the same time, to limit memory.
 PARALLEL_PIXELS = 64_000_000

@@ -23,11 +23,10 @@ from rasterio.io import DatasetReader
 
 from gdiv.base.errors import InputError, check_limit, short_message
 from gdiv.base.formats import FORMAT_KEY
-from gdiv.pixels.windows import Window, shape_of
+from gdiv.pixels.arrays import Window, shape_of
 from gdiv.scenes.axes import find_time, parse_times, place
 from gdiv.scenes.dates import date_in_name
-from gdiv.scenes.grid import choose_projection
-from gdiv.scenes.placing import make_grid
+from gdiv.scenes.grid import choose_projection, make_grid
 from gdiv.scenes.sensors import find_scaling, orbit_in_tags
 
 #: Drivers by the ending of a file. Others, such as VRT, make GDAL read any file that they name.

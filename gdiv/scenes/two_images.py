@@ -17,17 +17,30 @@ import xarray as xr
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError, check_limit, listed
-from gdiv.base.home import expanding_home
-from gdiv.pixels.arrays import Image, as_image
+from gdiv.base.files import expanding_home
+from gdiv.pixels.arrays import Image, as_image, shape_of
 from gdiv.pixels.contrast import describe_weights, merge_bands
-from gdiv.pixels.windows import shape_of
 from gdiv.scenes.axes import check_scale, place
-from gdiv.scenes.clouds import with_masks
-from gdiv.scenes.companions import find_companion
+from gdiv.scenes.cube import with_masks
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date
 from gdiv.scenes.fetch import read_now
 from gdiv.scenes.folder import Folder
-from gdiv.scenes.grid import choose_projection, grid_crs, map_scale, pixel_centres, with_crs
+from gdiv.scenes.grid import (
+    KERNEL,
+    SIMILAR,
+    choose_projection,
+    cover,
+    crop_to_box,
+    describe_difference,
+    grid_crs,
+    is_metric,
+    make_grid,
+    map_scale,
+    metric_grid,
+    pixel_centres,
+    spanning_grid,
+    with_crs,
+)
 from gdiv.scenes.listing import (
     ARCHIVES,
     CHOOSE_BAND,
@@ -45,19 +58,8 @@ from gdiv.scenes.listing import (
 )
 from gdiv.scenes.load import FILL_VALUES, hide_voids
 from gdiv.scenes.masks import MARGIN, SURROUNDINGS, UNSTABLE_FILE, check_margin, draw_masks
-from gdiv.scenes.outlines import read_area
+from gdiv.scenes.outlines import find_companion, read_area
 from gdiv.scenes.passes import lay_over
-from gdiv.scenes.placing import (
-    KERNEL,
-    SIMILAR,
-    cover,
-    crop_to_box,
-    describe_difference,
-    is_metric,
-    make_grid,
-    metric_grid,
-    spanning_grid,
-)
 from gdiv.scenes.rasters import SYNTHETIC_MARK, find_frame, is_remote, list_layers, reporting_damage
 from gdiv.scenes.regridding import NODATA_KEYS, describe_resampling, resample
 from gdiv.scenes.sensors import describe_sensors, orbit_in_name, orbit_in_tags

@@ -17,15 +17,11 @@ from scipy import ndimage
 
 from gdiv.base.parallel import load_in_task, side_by_side
 from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
-from gdiv.maps.products import layer_attributes
-from gdiv.maps.standard_errors import speed_error
-from gdiv.maps.trends import fit_trend, middle_years
+from gdiv.maps.stores import layer_attributes
+from gdiv.maps.uncertainty import fit_trend, middle_years, speed_error
 from gdiv.maps.years import with_years
-from gdiv.pixels.arrays import Image, Mask
+from gdiv.pixels.arrays import Image, Mask, Window, overlap, pixel_grid, shape_of, whole_of, within
 from gdiv.pixels.cells import CELL, GROUND, ICE, Numbers, spread
-from gdiv.pixels.sampling import pixel_grid
-from gdiv.pixels.windows import Window, overlap, shape_of, whole_of, within
-from gdiv.stack.assumptions import Departure
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blocks import Blocks
 from gdiv.stack.covers import NEVER
@@ -33,6 +29,7 @@ from gdiv.stack.history import Period
 from gdiv.stack.layout import HALO, Place
 from gdiv.stack.one_block import Block
 from gdiv.stack.seasons import Span
+from gdiv.stack.verdict import Departure
 
 #: Function that gives one value for each cell of a block.
 Values = Callable[[Block], Any]

@@ -10,11 +10,10 @@ from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.stack.blocks import Blocks
 from gdiv.stack.history import History, Period
-from gdiv.stack.one_block import Block, Findings
+from gdiv.stack.one_block import Block, Findings, Problem
 from gdiv.stack.pairing import ANNUAL
-from gdiv.stack.preparation import Problem
 from gdiv.stack.seasons import Span, Timeline, dates_of, find_spans
-from gdiv.stack.statement import Errors
+from gdiv.stack.summary import Errors
 
 #: Percentile of the speed that stands for the fast ice.
 FAST = 95

@@ -133,7 +133,7 @@ def mask_passing_edges(images: Image) -> None:
     list(in_parallel(mask, shown))
 
 
-def _to_levels(image: Image, usual: float) -> Levels:
+def _to_levels(image: Image, usual: np.floating) -> Levels:
     level = (log_brightness(image) - np.float32(usual)) / np.float32(EDGES.unit) + MIDDLE
     return np.fmax(level.clip(1, 255), 0).astype(np.uint8)
 

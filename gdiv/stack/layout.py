@@ -7,8 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from gdiv.pixels.arrays import Mask
-from gdiv.pixels.windows import Window, overlap, shape_of, whole_of
+from gdiv.pixels.arrays import Mask, Window, overlap, shape_of, whole_of
 from gdiv.stack.scene_contrast import SURROUNDINGS
 
 #: Most pixels of ice and ground that are solved without a cut.

@@ -12,44 +12,46 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError
-from gdiv.base.home import expand_home
+from gdiv.base.files import expand_home
 from gdiv.base.installation import __version__
 from gdiv.base.parallel import single_blas_thread
 from gdiv.base.safe_writing import write_result
 from gdiv.maps.areas import SQUARE_METRES_PER_KM2
-from gdiv.maps.export import is_own_store
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
-from gdiv.maps.products import CF_ATTRIBUTES
+from gdiv.maps.stores import CF_ATTRIBUTES, is_own_store
 from gdiv.maps.tiled import StoredMap, Tile, list_tiles, write_tiles
 from gdiv.maps.years import list_years
+from gdiv.pixels.arrays import Window, meet, whole_of
 from gdiv.pixels.contrast import describe_weights
-from gdiv.pixels.windows import Window, meet, whole_of
+from gdiv.scenes.dates import name_seasons
 from gdiv.scenes.grid import with_crs
 from gdiv.scenes.own_cube import restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.rasters import SYNTHETIC_MARK
-from gdiv.scenes.season_names import name_seasons
 from gdiv.scenes.sensors import find_band
 from gdiv.scenes.stac_items import MARKS
 from gdiv.stack import STACK
 from gdiv.stack.assembly import Layers
-from gdiv.stack.assumptions import (
-    Departure,
-    collect_notes,
-    name_hidden_ice,
-    name_lacks,
-    warn_of_notes,
-)
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blocks import Blocks, report
 from gdiv.stack.fitting import Settings
-from gdiv.stack.months import describe_months
+from gdiv.stack.history import describe_months
+from gdiv.stack.one_block import MIN_SIDE, Problem
 from gdiv.stack.pairing import LAG_CLASSES
-from gdiv.stack.preparation import MIN_SIDE, Problem
 from gdiv.stack.screening import ScreenedCube
 from gdiv.stack.seasons import name_part_of_year, to_years
-from gdiv.stack.statement import with_change
-from gdiv.stack.verdict import give_verdict, shows_motion, state_stillness, withhold_motion
+from gdiv.stack.summary import with_change
+from gdiv.stack.verdict import (
+    Departure,
+    collect_notes,
+    give_verdict,
+    name_hidden_ice,
+    name_lacks,
+    shows_motion,
+    state_stillness,
+    warn_of_notes,
+    withhold_motion,
+)
 
 #: Part of the information from which a lag class is named.
 NAMED = 0.03

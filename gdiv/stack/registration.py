@@ -1,4 +1,4 @@
-"""Place the scenes on one another: a shift per scene, and a map of false motion per orbit."""
+"""Place the scenes on one another, and part their drift from the motion of the ice."""
 
 from dataclasses import dataclass, replace
 from typing import NamedTuple
@@ -14,7 +14,7 @@ from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.pixels.equations import Equations, block_diagonal, solve_field
 from gdiv.pixels.splines import displace
 from gdiv.stack.pairing import Pair, Pairs
-from gdiv.stack.prior import CURVATURES, SLOPES, differences
+from gdiv.stack.prior import CURVATURES, SLOPES, WEIGHTS, differences
 from gdiv.stack.scene_contrast import Scenes
 
 #: Shifts between two scenes that are tried, pixels.
@@ -267,3 +267,136 @@ def _gauge(scenes: Scenes) -> Series:
     """Patterns of shifts that belong to the maps of the orbits and, last, to the velocity."""
     groups = scenes.orbits * orbits_are_separable(scenes)
     return np.column_stack([_indicators(groups), scenes.years - scenes.years.mean()])
+
+
+@dataclass(frozen=True)
+class Drift:
+    """Limits of the *drift*: the uniform velocity that belongs to the shifts, not to the ice.
+
+    Ground fixes it, but only the ground that agrees with itself: a neighbouring glacier without an
+    outline does not. Without such ground, the stationary layer and the geolocation fix it.
+    """
+
+    #: Fewest cells of ground on which scenes are registered.
+    min_ground: int = 100
+    #: Difference up to which two cells of ground agree, pixels in the main interval.
+    agreement: float = 0.4
+    #: Smallest part of the ground that must agree.
+    majority: float = 0.3
+    #: Sigma of the window in which the noise of the ground averages out, pixels.
+    window: float = 12.0
+    #: Smallest difference at which two such averages are distinct, pixels in the main interval.
+    resolved: float = 0.1
+    #: Odds that the geolocation of the scenes has a trend far beyond its usual errors.
+    misplaced: float = 0.1
+    #: Places of the ground that are compared with each other.
+    sample: int = 400
+    #: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
+    faint: float = 0.02
+    #: Error of the drift from the stationary layer, pixels in the main interval. Shading follows
+    #: the sun: on real stacks, snow and bare ice disagree by this much.
+    still_error: float = 0.1
+
+
+DRIFT = Drift()
+#: Degrees of freedom of the errors of the geolocation, a Student's t.
+FREEDOM = 4
+#: Steps towards a peak of the density.
+CLIMBS = 5
+
+
+def visible_ground(scenes: Scenes) -> Mask | None:
+    """Return the stable ground if there is enough to register on it."""
+    return scenes.stable if (pool(scenes.stable, CELL) == 1).sum() >= DRIFT.min_ground else None
+
+
+class Rest(NamedTuple):
+    """The ground that does not move; velocities are in pixels per year."""
+
+    cells: Mask  # empty if too few agree
+    drift: Series  # its velocity in the registered scenes
+    error: float  # which covers any other ground that could be the one at rest
+
+
+def find_rest(
+    cells: Cells, velocity: Image, ground: Mask, interval: float, trend: Series, trend_error: float
+) -> Rest:
+    """Find the ground that moves most alike, and that the scenes' geolocation favours.
+
+    Rock has one velocity, whereas slow ice beside the outline has many. `trend` is that of the
+    shifts; against the geolocation, ground at rest moves by no more than its error.
+    """
+    # 1. Measure how much of the ground moves like each place of a sample.
+    smooth = cells.smooth(velocity, DRIFT.window, ground)[ground]
+    noise = np.median(np.hypot(*(velocity[ground] - smooth).T))
+    width = max(float(noise), DRIFT.resolved / interval)
+    sample = smooth[:: len(smooth) // DRIFT.sample + 1]
+
+    def likeness(middle: Image) -> Image:
+        return np.exp(-((sample - middle) ** 2).sum(-1) / (2 * width**2))
+
+    density = likeness(sample[:, None]).mean(1)
+
+    # 2. The geolocation chooses between the peaks of that density, but does not move them.
+    misfits = ((sample + trend) ** 2).sum(1) / (FREEDOM * trend_error**2)
+    plausible = (1 + misfits) ** -(FREEDOM / 2 + 1)
+    best = (density * (plausible + DRIFT.misplaced)).argmax()
+    drift = sample[best]
+    for _ in range(CLIMBS):
+        drift = np.average(sample, 0, likeness(drift))
+
+    # 3. Any other ground that is as uniform and as plausible widens the error.
+    odds = density * np.minimum(plausible, plausible[best])
+    error = np.sqrt(np.average(((sample - drift) ** 2).mean(1), weights=odds))
+
+    # Twice the agreement, so that the ground at rest includes the tails of its noise.
+    at_rest = ground & (np.hypot(*(velocity - drift).T) * interval < 2 * DRIFT.agreement)
+    is_enough = at_rest.sum() >= max(DRIFT.majority * ground.sum(), DRIFT.min_ground / 2)
+    return Rest(at_rest & is_enough, drift, float(error))
+
+
+def little_ground_at_rest(velocity: Image, ground: Mask, interval: float) -> Mask:
+    """Find the cells of a small ground that are still in scenes that were registered without it.
+
+    The result is empty unless they are most of it, and at least half of `DRIFT.min_ground`.
+    """
+    still = ground & (np.hypot(*velocity.T) * interval < DRIFT.agreement)
+    return still & (2 * still.sum() >= max(ground.sum(), DRIFT.min_ground))
+
+
+def gradient_of_ground(velocity: Image, interval: float) -> Equations:
+    """Form the equations by which a few cells of stable ground ask for a drift."""
+    precision = len(velocity) / DRIFT.min_ground * (interval / PLACEMENT.shift_floor) ** 2
+    return Equations(precision * np.array([1, 0, 1, *np.median(velocity, 0)]))
+
+
+def gradient_of_layer(moving: Equations, staying: Equations, interval: float) -> Equations:
+    """Form the equations by which a stationary layer asks for a drift, unless it is faint."""
+    trust = min(staying.information / (DRIFT.faint * moving.information + 1e-9), 1) ** 2
+    still = staying.weighted(1 / WEIGHTS.redundancy).limited(DRIFT.still_error / interval)
+    return still.weighted(trust)
+
+
+def drift_without_ground(anchors: Equations, trend: Series, trend_error: float) -> Series:
+    """Solve the equations of the `anchors`, and keep the trend of the shifts small."""
+    matrix = anchors.matrix + np.eye(2) / trend_error**2
+    return np.linalg.solve(matrix, anchors.right - trend / trend_error**2)
+
+
+def drift_of_seasons(years: Series, seasons: Integers) -> float:
+    """Compute the uniform velocity that misplaced seasons imitate, as a sigma in pixels per year.
+
+    The scenes of a season share most of their shift, so only further seasons reduce this. A single
+    season counts as its two halves, whose shading differs with the sun.
+    """
+    if not np.ptp(seasons):
+        seasons = (years > (years.min() + years.max()) / 2).astype(np.int64)
+    middles = np.array([years[seasons == each].mean() for each in np.unique(seasons)])
+    lever = float(np.linalg.norm(middles - middles.mean()))
+    return PLACEMENT.shift_spread / lever if lever else 0.0
+
+
+def error_of_drift(anchors: Equations, scenes: Scenes, trend_error: float) -> float:
+    """Find the sigma of the drift that the `anchors` leave."""
+    free = max(drift_of_seasons(scenes.years, scenes.seasons), trend_error)
+    return free / float(1 + free**2 * np.linalg.eigvalsh(anchors.matrix)[0]) ** 0.5

@@ -16,8 +16,7 @@ from dask.base import optimize
 
 from gdiv.base.errors import InputError, counted, listed
 from gdiv.base.parallel import has_cluster, load_in_task
-from gdiv.pixels.arrays import Image, Mask, Series
-from gdiv.pixels.windows import Window
+from gdiv.pixels.arrays import Image, Mask, Series, Window
 from gdiv.scenes.copies import find_copies
 from gdiv.scenes.passes import complete_orbits
 from gdiv.stack.layout import place_blocks

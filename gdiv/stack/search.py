@@ -17,8 +17,7 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, PATCH, blur, number_cells, pool
 from gdiv.pixels.compilation import f32
 from gdiv.pixels.contrast import VARIANCE
-from gdiv.pixels.correlation import Correlator, in_slabs
-from gdiv.pixels.semi_global import sum_along_paths
+from gdiv.pixels.correlation import Correlator, in_slabs, sum_along_paths
 from gdiv.stack.pairing import ANNUAL, Pairs, at_most, typical_interval
 from gdiv.stack.scene_contrast import Scenes
 

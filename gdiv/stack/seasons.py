@@ -13,7 +13,7 @@ import pandas as pd
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.pixels.arrays import Integers, Series
-from gdiv.scenes.season_names import SOUTHERN, WINTER
+from gdiv.scenes.dates import SOUTHERN, WINTER
 
 #: Seasons whose pairs measure a period: two successive ones, or twice the same.
 Span = tuple[int, int]

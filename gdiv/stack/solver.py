@@ -32,7 +32,11 @@ from gdiv.base.parallel import in_parallel, side_by_side
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, pool
 from gdiv.pixels.equations import Equations, Subspace
-from gdiv.stack.drift import (
+from gdiv.stack.fitting import SUPPORT, Scores, Stack, Support, correlate_in_place
+from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
+from gdiv.stack.prior import Prior, favoured_factor, open_fronts, restore_speed
+from gdiv.stack.registration import (
+    Registration,
     drift_of_seasons,
     drift_without_ground,
     error_of_drift,
@@ -40,17 +44,11 @@ from gdiv.stack.drift import (
     gradient_of_ground,
     gradient_of_layer,
     little_ground_at_rest,
-    visible_ground,
-)
-from gdiv.stack.fitting import SUPPORT, Scores, Stack, Support, correlate_in_place
-from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
-from gdiv.stack.prior import Prior, favoured_factor, open_fronts, restore_speed
-from gdiv.stack.registration import (
-    Registration,
     place_scenes,
     solve_maps,
     solve_shifts,
     trend_of,
+    visible_ground,
 )
 from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH

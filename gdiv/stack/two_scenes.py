@@ -10,23 +10,29 @@ import xarray as xr
 from gdiv.base.errors import InputError
 from gdiv.maps import tiled
 from gdiv.maps.areas import AVERAGED_AREA
-from gdiv.maps.export import STORE
 from gdiv.maps.flags import flag_pixels, has_flag
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
+from gdiv.maps.stores import STORE
 from gdiv.maps.summaries import format_dates
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
-from gdiv.scenes.ground_agreement import Registration, describe_moving_ground, register_quickly
 from gdiv.scenes.own_cube import restore_order, standardise_pair
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.rasters import SYNTHETIC_MARK
-from gdiv.scenes.shifts import MAX_SHIFT, MAX_SPREAD, MIN_BLOCKS
+from gdiv.scenes.shifts import (
+    MAX_SHIFT,
+    MAX_SPREAD,
+    MIN_BLOCKS,
+    Registration,
+    describe_moving_ground,
+    register_quickly,
+)
 from gdiv.scenes.two_images import ROLES
-from gdiv.stack.assumptions import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
 from gdiv.stack.fitting import Settings
-from gdiv.stack.preparation import MIN_SIDE
+from gdiv.stack.one_block import MIN_SIDE
 from gdiv.stack.product import solve_cube, with_crs_of
 from gdiv.stack.registration import PLACEMENT, KnownShift
+from gdiv.stack.verdict import CYCLE, FEW_SUMMERS, NO_GROUND, NO_ORBITS, warn_of_notes
 
 #: Variables of a pair; the years and the rates of change of a stack need more scenes.
 LAYERS = ["v", "vx", "vy", "v_error", "vx_error", "vy_error", "flags", "resolution"]
@@ -200,7 +206,9 @@ def _describe_failure(ground: Registration, is_needed: bool) -> str:
         )
     else:
         return ""
-    return f"stable ground could not be registered: {cause}. docs/pair.md shows how to align images"
+    return (
+        f"stable ground could not be registered: {cause}. docs/measure.md shows a remedy"
+    )
 
 
 def _flag_pair(velocity: xr.Dataset, doubts: dict[str, bool]) -> xr.DataArray:

@@ -15,12 +15,11 @@ from scipy import ndimage
 from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Flow, Image, Mask, Series
 from gdiv.pixels.cells import CELL, PATCH, WINDOW, blur, pool, spread
-from gdiv.stack.drift import drift_of_seasons
 from gdiv.stack.fitting import CHECK_WINDOW, LAGS, SUPPORT, Support
 from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair, at_most
 from gdiv.stack.prior import WEIGHTS
 from gdiv.stack.reach import REACH
-from gdiv.stack.registration import trend_of
+from gdiv.stack.registration import drift_of_seasons, trend_of
 from gdiv.stack.search import Searcher
 from gdiv.stack.solver import Solution, System
 

@@ -6,18 +6,16 @@ from contextlib import nullcontext
 from pathlib import Path
 from typing import Any
 
-from gdiv.base.cluster import connect
 from gdiv.base.errors import StudyError, listed, redacted
 from gdiv.base.escaping import escape_file_name
-from gdiv.base.files import hash_parts, read_record, relative
+from gdiv.base.files import expand_home, expanding_home, hash_parts, read_record, relative
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.base.hashes import hash_values
-from gdiv.base.home import expand_home, expanding_home
 from gdiv.base.installation import OWN_CATALOG, shipped_path
+from gdiv.base.parallel import connect
 from gdiv.base.safe_writing import write_json
 from gdiv.catalog import CatalogError, Glacier, Source, load_catalog, own_catalog
-from gdiv.jobs.output_folder import holding
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced, holding
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.sources import default_source, resolve_source, split_source
 from gdiv.study import naming

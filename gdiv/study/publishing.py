@@ -19,17 +19,15 @@ from gdiv.base.safe_writing import Content
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.figures.method_names import method_label
 from gdiv.figures.report_contents import Context
-from gdiv.jobs.output_folder import CHECKSUMS, read_sealed, write_outputs
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import CHECKSUMS, Replaced, read_sealed, write_outputs
 from gdiv.jobs.solving import JOINED, Solved, remove_checkpoints, with_images, write_stack
-from gdiv.maps.export import STORE, create_zarr, north_up
-from gdiv.maps.geotiffs import plan_geotiffs
-from gdiv.maps.product_files import plan_product
+from gdiv.maps.product_files import plan_geotiffs, plan_product
+from gdiv.maps.stores import STORE, create_zarr, north_up
 from gdiv.maps.tiled import StoredMap, fits_memory
 from gdiv.maps.years import annual_velocity
 from gdiv.scenes.grid import GRID_MAPPING, with_crs
 from gdiv.scenes.stac_items import NOTICE
-from gdiv.stack.checkpoints import CHECKPOINTS
+from gdiv.stack.blocks import CHECKPOINTS
 from gdiv.study.executed import EMBEDDED_PAGE
 from gdiv.study.study import Study, locking
 

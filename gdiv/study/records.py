@@ -24,7 +24,7 @@ from gdiv.base.files import ZARR_ROOT, Location, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.base.hashes import Measure, describe_damage, hash_values, measure
 from gdiv.base.safe_writing import publish, remove, write_json
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced
 
 #: ``by``, the number of the notebook; the hashes of the ``results`` and of the other ``inputs``
 #: that it had read; its own ``hash``; and from ``gdiv run`` its ``code`` and ``execution``.

@@ -32,7 +32,7 @@ from gdiv.base.parallel import (
 from gdiv.base.safe_writing import remove, write_json, write_shapes
 from gdiv.catalog import Glacier
 from gdiv.jobs.output_folder import read_sealed
-from gdiv.maps.products import speed
+from gdiv.maps.stores import speed
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING
 from gdiv.scenes.stac_items import Item, dictionary
 from gdiv.study.records import zarr_target

@@ -8,22 +8,18 @@ from pathlib import Path
 from typing import Any
 from uuid import uuid4
 
-from gdiv.base.cluster import connect, use_cluster
 from gdiv.base.errors import StudyError, listed, require_installed
-from gdiv.base.files import read_record, relative
+from gdiv.base.files import expanding_home, read_record, relative
 from gdiv.base.hashes import hash_values
-from gdiv.base.home import expanding_home
 from gdiv.base.installation import OWN_CATALOG, code_hash, environment, shipped_path
-from gdiv.base.parallel import return_freed_memory
+from gdiv.base.parallel import connect, return_freed_memory, use_cluster
 from gdiv.base.safe_writing import write_result
 from gdiv.catalog import load_catalog, own_catalog
 from gdiv.jobs import costs
-from gdiv.jobs.output_folder import holding
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced, holding
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.archive_stack import UNREADABLE, ArchiveStack
-from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.choose import most_scenes_of
+from gdiv.scenes.choose import grid_of_items, most_scenes_of
 from gdiv.study import naming, opening
 from gdiv.study.executed import DECLARATION, adapt_links, trust_notebook
 from gdiv.study.parameters import (

@@ -19,11 +19,11 @@ from gdiv.catalog import Glacier, Services, Source, built_in_catalog, services_o
 from gdiv.checks.stake_files import read_stakes
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes import outlines
-from gdiv.scenes.companions import find_companions
 from gdiv.scenes.downloads import fetch_file
-from gdiv.scenes.elevation import TERRAIN_FILE, NoElevationError, read_elevation
-from gdiv.scenes.item_files import make_links_absolute, read_collection
 from gdiv.scenes.masks import UNSTABLE_FILE, make_masks
+from gdiv.scenes.outlines import find_companions
+from gdiv.scenes.regridding import TERRAIN_FILE, NoElevationError, read_elevation
+from gdiv.scenes.sources import make_links_absolute, read_collection
 from gdiv.scenes.stac_items import dictionary
 
 #: Optional files in the folder of a run, or else beside its scenes. Vectors and tables may be of

@@ -30,16 +30,15 @@ from gdiv.base.installation import __version__, code_hash, versions
 from gdiv.base.parallel import count_cores
 from gdiv.base.safe_writing import locked, write_json
 from gdiv.catalog import Chain, Glacier, Pairing, Profile, Source, read_stored_chain
-from gdiv.checks.sites import select_sites
+from gdiv.checks.map_scores import select_sites
 from gdiv.jobs import costs
-from gdiv.jobs.replaced import Replaced
-from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.choose import MAX_SCENES
+from gdiv.jobs.output_folder import Replaced
+from gdiv.scenes.choose import MAX_SCENES, grid_of_items
 from gdiv.scenes.fetch import LEAVE_OUT
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING, with_crs
-from gdiv.scenes.item_files import make_links_absolute
 from gdiv.scenes.masks import ice_window
 from gdiv.scenes.rasters import DamageError
+from gdiv.scenes.sources import make_links_absolute
 from gdiv.scenes.stac_items import MARKS, dictionary, is_synthetic
 from gdiv.study import parameters, results
 from gdiv.study.records import UNFINISHED, Record, ResultFolder
@@ -319,7 +318,7 @@ class Study:
     def resuming(self, cube: xr.Dataset) -> dict[str, Any]:
         """Choose the options of `gdiv.label_frames` that keep its blocks, and store a large map."""
         from gdiv.jobs.solving import find_store  # loads Numba
-        from gdiv.stack.checkpoints import CHECKPOINTS as BLOCKS
+        from gdiv.stack.blocks import CHECKPOINTS as BLOCKS
 
         masked = cube.assign(glacier=self.open("masks").glacier.variable)
         return {"checkpoints": self.folder / BLOCKS, "store": find_store(self.folder, masked)}

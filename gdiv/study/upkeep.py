@@ -13,9 +13,8 @@ from gdiv.base.files import Location, hash_file, list_files, read_record
 from gdiv.base.hashes import Measure, describe_damage
 from gdiv.base.installation import OWN_CATALOG, environment
 from gdiv.base.safe_writing import LOCK, PART, locked, remove
-from gdiv.jobs.output_folder import CHECKSUMS, read_sealed
-from gdiv.jobs.replaced import REPLACED, Replaced
-from gdiv.stack.checkpoints import CHECKPOINTS as BLOCKS
+from gdiv.jobs.output_folder import CHECKSUMS, REPLACED, Replaced, read_sealed
+from gdiv.stack.blocks import CHECKPOINTS as BLOCKS
 from gdiv.study import naming
 from gdiv.study.opening import ARGUMENTS, open_study
 from gdiv.study.records import (
@@ -162,7 +161,8 @@ def _list_products(folder: Path) -> dict[str, Measure]:
         if measures := read_sealed(path).get("measures"):
             own = {name: each for name, each in measures.items() if ".." not in Path(name).parts}
             start = path.parent.relative_to(folder).as_posix()
-            products |= {f"{start}/{name}": each for name, each in (own | {CHECKSUMS: []}).items()}
+            own[CHECKSUMS] = []
+            products |= {f"{start}/{name}": each for name, each in own.items()}
     return products
 
 

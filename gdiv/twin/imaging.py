@@ -15,10 +15,9 @@ from scipy import ndimage
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.catalog import TwinConditions
-from gdiv.pixels.arrays import Component, Image, Mask
-from gdiv.pixels.sampling import pixel_grid
+from gdiv.pixels.arrays import Component, Image, Mask, pixel_grid
+from gdiv.pixels.splines import interpolate, interpolate_spline
 from gdiv.pixels.textures import smooth_field
-from gdiv.pixels.warping import interpolate, interpolate_spline
 from gdiv.twin.acquisitions import SCENE_KEY, Acquisition, Distortion, twin_of
 from gdiv.twin.ice import advect
 from gdiv.twin.world import AGEING_YEARS, World, draw_texture, mix, spectrum

@@ -10,7 +10,7 @@ from core_install import BLOCK
 
 import gdiv
 from gdiv.base.errors import LIMITS, LimitError, redacted, short_message
-from gdiv.scenes.item_files import read_collection
+from gdiv.scenes.sources import read_collection
 
 
 def run_core(code):

@@ -19,7 +19,7 @@ from gdiv.base.safe_writing import (
     write_result,
     write_results,
 )
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced
 
 IS_OWN = has_mark(rb"^gdiv")
 EARLIER = {"a.txt": "gdiv old a", "b.txt": "gdiv old b"}

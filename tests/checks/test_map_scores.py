@@ -9,14 +9,15 @@ import xarray as xr
 from scipy import ndimage
 
 from gdiv import hold_out, load_catalog, make_false_glacier, score_on_unseen
-from gdiv.checks.sites import (
+from gdiv.checks.map_scores import (
     average_residuals,
     compare_with_sites,
+    compare_with_truth,
+    score_intervals,
     select_sites,
 )
 from gdiv.checks.surveys import standardise_surveys
-from gdiv.checks.swiss_references import DEVELOPMENT_SITES, GROUPS, TEST_SITES
-from gdiv.checks.twin_scores import compare_with_truth, score_intervals
+from gdiv.checks.swiss_data import DEVELOPMENT_SITES, GROUPS, TEST_SITES
 from gdiv.scenes.grid import study_grid
 
 RHONE = load_catalog().glaciers["rhone"]

@@ -19,13 +19,12 @@ from real_sets import need_set
 import gdiv
 from gdiv.base.files import hash_file
 from gdiv.checks import data_sets
-from gdiv.checks.originals import read_registry
-from gdiv.checks.swiss_references import read_cells
-from gdiv.checks.swiss_scenes import CROPS, CRS, Crop, write_bands
+from gdiv.checks.data_sets import read_registry
+from gdiv.checks.swiss_data import CROPS, CRS, Crop, read_cells, write_bands
 from gdiv.command import main
-from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.item_tables import list_files
+from gdiv.scenes.choose import grid_of_items
 from gdiv.scenes.load import read_numbers
+from gdiv.scenes.stac_items import list_files
 
 CROP = Crop(453000, 5162000, 48, 40)
 PIXELS = np.random.default_rng(0).integers(1000, 6000, (3, 40, 48), np.uint16)
@@ -84,7 +83,7 @@ def host(serve, tmp_path, monkeypatch):
     files = dict.fromkeys(SCENES, "swiss/rhone") | {"map.html": "gps"}
     rows = [f"{key},{name},1,{hash_file(www / name)}" for name, key in files.items()]
     (www / "list.csv").write_text("\n".join(["set,path,size,sha256", *rows]))
-    monkeypatch.setattr("gdiv.checks.originals.REGISTRY", www / "list.csv")
+    monkeypatch.setattr("gdiv.checks.data_sets.REGISTRY", www / "list.csv")
     monkeypatch.setitem(CROPS, "rhone", CROP)
     monkeypatch.setenv("GDIV_DATA", str(tmp_path / "own"))
     monkeypatch.chdir(tmp_path)

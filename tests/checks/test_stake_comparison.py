@@ -9,9 +9,8 @@ from known_flow import CENTRE, make_channel, with_years
 from yearly_maps import NORTH, SPEEDS, SUMMERS, WEST, make_stack, make_years, with_time_axis
 
 import gdiv
-from gdiv.checks.stake_comparison import compare_with_stakes
+from gdiv.checks.stake_comparison import compare_with_stakes, score_stakes
 from gdiv.checks.stake_files import StakeError
-from gdiv.checks.stake_scores import score_stakes
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import without_period
 from gdiv.maps.years import annual_velocity

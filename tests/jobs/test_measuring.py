@@ -15,8 +15,8 @@ from gdiv.base.errors import InputError
 from gdiv.checks.stake_comparison import compare_with_surveys
 from gdiv.command import main
 from gdiv.jobs import measuring
-from gdiv.scenes.season_names import select_seasons
-from gdiv.stack.assumptions import NO_GROUND
+from gdiv.scenes.dates import select_seasons
+from gdiv.stack.verdict import NO_GROUND
 
 SURVEYS = """name,start,end,x,y,dx,dy,crs
 A,2020-08-15,2021-08-15,500500,5089520,40,0,32632

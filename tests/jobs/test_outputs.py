@@ -15,9 +15,8 @@ from stack_folder import write_folder
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.command import main
-from gdiv.jobs.output_folder import check_outputs, holding, is_unfinished, write_outputs
-from gdiv.jobs.outputs import save_product
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced, check_outputs, holding, is_unfinished, write_outputs
+from gdiv.jobs.solving import save_product
 from gdiv.stack import layout
 
 #: The command, which stops when its Zarr store lacks only its name.

@@ -9,11 +9,10 @@ from known_flow import CENTRE, line, make_channel, make_flow, point
 from yearly_maps import slowing_channel
 
 import gdiv
-from gdiv.jobs.output_folder import write_outputs
-from gdiv.jobs.replaced import Replaced
+from gdiv.jobs.output_folder import Replaced, write_outputs
 from gdiv.maps.field import ProductError
-from gdiv.maps.standard_errors import error_of_mean
-from gdiv.stack.statement import Errors, with_change
+from gdiv.maps.uncertainty import error_of_mean
+from gdiv.stack.summary import Errors, with_change
 
 GATE = line((0, -450), (0, 450))
 #: Mean speed times width times a thickness of 100 m, and the default depth factor.

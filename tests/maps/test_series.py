@@ -11,7 +11,7 @@ import gdiv
 from gdiv.maps.areas import AVERAGED_AREA
 from gdiv.maps.field import ProductError
 from gdiv.maps.flags import FLAGS
-from gdiv.maps.trends import fit_trend, judge_change
+from gdiv.maps.uncertainty import fit_trend, judge_change
 
 GATE = line((0, -450), (0, 450))
 LOWER_HALF = line((0, -900), (2000, 900)).envelope

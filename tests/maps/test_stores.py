@@ -22,8 +22,8 @@ from yearly_maps import make_stack, make_years
 import gdiv
 from gdiv.base.errors import ForeignFileError
 from gdiv.base.safe_writing import is_kept_elsewhere, write_results
-from gdiv.maps.export import write_zarr
 from gdiv.maps.product_files import plan_product
+from gdiv.maps.stores import write_zarr
 
 CHECKER = shutil.which("compliance-checker")
 #: Names that are in version 93 of the table of standard names.

@@ -12,10 +12,9 @@ from gdiv.maps.flags import (
     flag_pixels,
     share_flagged,
 )
-from gdiv.maps.geotiffs import without_doubts
-from gdiv.maps.headline import find_headline
-from gdiv.maps.rounding import format_area, format_value
-from gdiv.maps.summaries import format_summary, summarise_pair
+from gdiv.maps.product_files import without_doubts
+from gdiv.maps.summaries import find_headline, format_summary, summarise_pair
+from gdiv.maps.uncertainty import format_area, format_value
 from gdiv.scenes.grid import with_crs
 
 AXES = ("y", "x")

@@ -8,9 +8,9 @@ from distributed import Client
 from texture_pairs import move_texture
 from velocity_fields import make_pair_table
 
+from gdiv import solve_horn_schunck
 from gdiv.catalog import Chain
-from gdiv.paper import solve_horn_schunck
-from gdiv.paper.displacement import match_pairs
+from gdiv.paper.procedure import match_pairs
 from gdiv.pixels.textures import fractal_texture
 
 MODULE = match_pairs.__module__

@@ -5,7 +5,8 @@ import pytest
 from scipy import ndimage
 from texture_pairs import move_texture
 
-from gdiv.paper import coarse_to_fine, horn_schunck, solve_horn_schunck
+from gdiv import coarse_to_fine, solve_horn_schunck
+from gdiv.paper import horn_schunck
 from gdiv.pixels.matching import warp_back
 from gdiv.pixels.textures import fractal_texture
 

@@ -8,7 +8,7 @@ from real_sets import need_set
 from scipy import ndimage
 
 import gdiv
-from gdiv.paper import coarse_to_fine
+from gdiv import coarse_to_fine
 from gdiv.pixels.contrast import sobel_gradient
 
 #: Northing below which the glacier flows south, by about three pixels per year.

@@ -8,12 +8,10 @@ import xarray as xr
 from velocity_fields import make_pair_table
 
 import gdiv
-from gdiv import paper
 from gdiv.catalog import Chain
 from gdiv.pixels.contrast import sobel_gradient
 from gdiv.pixels.textures import fractal_texture
-from gdiv.raft.pair_maps import predict_pairs
-from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.pair_maps import predict_flow, predict_pairs
 from gdiv.raft.pair_samples import cut_tiles
 
 ICE = np.zeros((96, 256), bool)
@@ -34,8 +32,8 @@ def cube():
 
 @pytest.fixture(scope="module")
 def labelled(cube):
-    images = paper.prepare_images(cube, ICE, PAPER)
-    labels = paper.label_pairs(images, PAIRS, PAPER)
+    images = gdiv.prepare_images(cube, ICE, PAPER)
+    labels = gdiv.label_pairs(images, PAIRS, PAPER)
     assert images.reflectance.chunks and labels.u.chunks, "both are lazy"
     return images, labels.compute()
 
@@ -54,11 +52,11 @@ def cut(labelled, **steps):
 )
 def test_scenes_are_filtered_without_seams_and_then_masked(cube, name, expected):
     whole = expected(cube.reflectance.values[1])
-    masked = paper.prepare_images(cube, ICE, Chain(filter=name)).reflectance.values[1]
+    masked = gdiv.prepare_images(cube, ICE, Chain(filter=name)).reflectance.values[1]
     np.testing.assert_array_equal(masked, np.where(ICE, whole, np.nan))
-    zeros = paper.prepare_images(cube, ICE, Chain(filter=name, mask="zeros")).reflectance.values[1]
+    zeros = gdiv.prepare_images(cube, ICE, Chain(filter=name, mask="zeros")).reflectance.values[1]
     np.testing.assert_array_equal(zeros, np.where(ICE, whole, 0))
-    kept = paper.prepare_images(cube, ICE, Chain(filter=name, mask="after")).reflectance.values[1]
+    kept = gdiv.prepare_images(cube, ICE, Chain(filter=name, mask="after")).reflectance.values[1]
     np.testing.assert_array_equal(kept, whole)
 
 
@@ -66,7 +64,7 @@ def test_labels_find_the_motion_and_are_registered_only_on_request(labelled):
     images, labels = labelled
     assert float(labels.u.median()) == pytest.approx(2, abs=0.05)
     assert np.isnan(labels.u.values[0][~ICE]).all()
-    registered = paper.label_pairs(images, PAIRS, Chain(registration=True))
+    registered = gdiv.label_pairs(images, PAIRS, Chain(registration=True))
     np.testing.assert_allclose(registered.u, labels.u - 0.5)
 
 
@@ -75,7 +73,7 @@ def test_the_plain_mean_keeps_vectors_of_any_quality(labelled):
     wrong = labels.assign(u=labels.u + 4, quality=0 * labels.quality)
     both = xr.concat([labels, wrong], "pair")
     per_pixel = 10 / labels.years.item()
-    mean = paper.average_pairs(both)
+    mean = gdiv.average_pairs(both)
     assert float(mean.vx.median()) == pytest.approx(4 * per_pixel, rel=0.03)
 
 
@@ -93,7 +91,7 @@ def test_the_mean_is_of_the_components_in_metres_on_the_ground():
     u = [[[3, 3, np.nan]], [[-1.5, np.nan, np.nan]]]
     v = [[[4, 4, np.nan]], [[2, 9, np.nan]]]
     pairs = make_displacement(u=u, v=v).assign_coords(map_scale=(("y", "x"), [[1.1] * 3]))
-    lazy = paper.average_pairs(pairs.rio.write_crs(32632).chunk(pair=1))
+    lazy = gdiv.average_pairs(pairs.rio.write_crs(32632).chunk(pair=1))
     assert lazy.v.chunks and lazy.v.dtype == np.float32 and lazy.rio.crs == 32632
     mean = lazy.isel(y=0).compute()
     np.testing.assert_allclose(1.1 * mean.vx, [0, 30, np.nan], atol=1e-4)
@@ -106,7 +104,7 @@ def test_the_mean_is_of_the_components_in_metres_on_the_ground():
 
 def test_tiles_have_the_displacement_between_the_images_as_they_are(labelled):
     images, labels = labelled
-    registered = paper.label_pairs(images, PAIRS, Chain(registration=True))
+    registered = gdiv.label_pairs(images, PAIRS, Chain(registration=True))
     train = cut((images.isel(scene=[1, 0]), registered))["train"]
     assert train.scenes == [(1, 0)]
     np.testing.assert_allclose(train.labels[:, 0], labels.u, atol=1e-6)
@@ -123,7 +121,7 @@ def test_tiles_follow_the_settings(labelled):
 
 def test_another_method_can_match_the_pairs_of_a_displacement(labelled):
     images, labels = labelled
-    assert paper.label_pairs(images, gdiv.list_matched(labels), PAPER).identical(labels)
+    assert gdiv.label_pairs(images, gdiv.list_matched(labels), PAPER).identical(labels)
 
 
 @pytest.mark.parametrize("summer", ["08-01", "12-31"], ids=["north", "across New Year"])
@@ -163,8 +161,8 @@ def test_a_pair_without_visible_texture_is_left_out(cube):
     cloudy = cube.isel(scene=[0, 1, 1]).assign_coords(scene=["a", "b", "c"]).compute()
     cloudy.reflectance[2] = fractal_texture(256, 1.3, seed=5)[:96]
     pairs = PAIRS.iloc[[0, 0]].assign(secondary=["c", "b"])
-    assert paper.screen_pairs(cloudy, ICE, pairs, PAPER).secondary.tolist() == ["b"]
-    assert len(paper.screen_pairs(cloudy, ICE, pairs, Chain(min_texture=0))) == 2
+    assert gdiv.screen_pairs(cloudy, ICE, pairs, PAPER).secondary.tolist() == ["b"]
+    assert len(gdiv.screen_pairs(cloudy, ICE, pairs, Chain(min_texture=0))) == 2
 
 
 def test_small_ice_gets_smaller_tiles_or_a_random_split_or_an_error(labelled):

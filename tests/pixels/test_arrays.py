@@ -7,11 +7,10 @@ import xarray as xr
 from scipy import ndimage
 from texture_pairs import sample_at
 
-from gdiv.pixels.arrays import as_image
+from gdiv.pixels.arrays import along_flow_ratio, as_image, nmad, pool_components
 from gdiv.pixels.cells import distance_from
-from gdiv.pixels.statistics import along_flow_ratio, nmad, pool_components
+from gdiv.pixels.splines import interpolate, interpolate_spline
 from gdiv.pixels.textures import fractal_texture
-from gdiv.pixels.warping import interpolate, interpolate_spline
 
 
 @pytest.mark.parametrize("dtype", ["uint8", "float64", "bool", ">u2"])

@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 from scipy.interpolate import CubicSpline
 
-from gdiv.pixels import correlation, semi_global, tracing as vectors
+from gdiv.pixels import correlation, tracing as vectors
 from gdiv.pixels.cells import PATCH, number_cells
 from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.textures import fractal_texture
@@ -64,7 +64,7 @@ def test_the_sums_along_a_row_are_those_of_dynamic_programming():
     flat = cost.reshape(5, -1)
     expected = along(flat) + along(flat[::-1])[::-1] + 6 * flat
     numbers = number_cells(np.ones((1, 5), bool))
-    found = semi_global.sum_along_paths(cost, numbers, np.float32(1.5), np.float32(4))
+    found = correlation.sum_along_paths(cost, numbers, np.float32(1.5), np.float32(4))
     np.testing.assert_allclose(found.reshape(5, -1), expected, rtol=1e-5)
 
 

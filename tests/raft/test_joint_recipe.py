@@ -17,10 +17,10 @@ from two_layers import DATES, MIDDLE, make_cube
 import gdiv
 from bench.tongues import Tongue
 from gdiv.base.errors import InputError
-from gdiv.checks.stake_scores import score_stakes
+from gdiv.checks.stake_comparison import score_stakes
 from gdiv.maps.flags import is_trusted
 from gdiv.raft import joint_prediction
-from gdiv.raft.joint_controls import control_network
+from gdiv.raft.controls import control_network
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_training import choose_sample
 from gdiv.raft.paper_network import new_network

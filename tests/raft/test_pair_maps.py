@@ -10,7 +10,6 @@ from texture_pairs import move_texture
 from velocity_fields import make_pair_table
 
 import gdiv
-from gdiv import paper
 from gdiv.base.errors import InputError
 from gdiv.catalog import Chain
 from gdiv.raft import pair_maps
@@ -44,8 +43,8 @@ def learn(chain, steps):
     """Train on one pair of a texture that no other test shows, as the notebooks do."""
     scenes = make_cube(SUMMERS[:2], (0, 15), seed=7).nir.values
     cube = xr.Dataset({"reflectance": (("scene", "y", "x"), scenes)}, {"scene": ["a", "b"]})
-    images = paper.prepare_images(cube, np.ones_like(ICE), chain)
-    labels = paper.label_pairs(images, make_pair_table(0, 0), chain).compute()
+    images = gdiv.prepare_images(cube, np.ones_like(ICE), chain)
+    labels = gdiv.label_pairs(images, make_pair_table(0, 0), chain).compute()
     network = new_network("narrow")
     tiles = cut_tiles(images, labels, np.ones_like(ICE), chain, 64)["train"]
     train(network, tiles.draw, training_config(steps))
@@ -56,7 +55,7 @@ def learn(chain, steps):
 def exact(monkeypatch):
     """A network whose predictions are those of Horn-Schunck."""
     monkeypatch.setattr(
-        pair_maps, "predict_flow", lambda _, *images: paper.solve_horn_schunck(*images[:2])
+        pair_maps, "predict_flow", lambda _, *images: gdiv.solve_horn_schunck(*images[:2])
     )
     return make_network()
 

@@ -7,10 +7,10 @@ from small_networks import TINY, MovedTextures, make_network, train
 from texture_pairs import shift_texture
 
 import gdiv
-from gdiv.paper import solve_horn_schunck
+from gdiv import solve_horn_schunck
+from gdiv.raft.controls import control_on_tiles
 from gdiv.raft.layers import Upsampling
-from gdiv.raft.pair_controls import control_on_tiles
-from gdiv.raft.pair_prediction import predict_flow
+from gdiv.raft.pair_maps import predict_flow
 from gdiv.raft.paper_network import AllPairsCosts, new_network
 from gdiv.raft.training import training_config
 

@@ -19,14 +19,14 @@ from two_layers import make_cube
 import gdiv
 from gdiv.catalog import OWN_CATALOG
 from gdiv.command import main
-from gdiv.jobs.replaced import Replaced
-from gdiv.maps.export import write_zarr
+from gdiv.jobs.output_folder import Replaced
 from gdiv.maps.flags import is_trusted
+from gdiv.maps.stores import write_zarr
 from gdiv.region import groups, running, together
 from gdiv.region.atlas import write_atlas
 from gdiv.region.folders import list_sheets
 from gdiv.scenes import fetch
-from gdiv.stack.months import describe_months
+from gdiv.stack.history import describe_months
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 

@@ -23,8 +23,8 @@ from stac_server import Handler, StacServer
 from gdiv import load_cube
 from gdiv.base.errors import SceneError, UnreachableError
 from gdiv.catalog import Bucket, load_catalog
-from gdiv.scenes.access import request_numbers, sign_link
-from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import grid_of_items
+from gdiv.scenes.load import request_numbers, sign_link
 from gdiv.scenes.rasters import DamageError
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
@@ -243,14 +243,14 @@ def signed(archive_folder, monkeypatch):
         for name in ("GDAL_HTTP_PROXY", "http_proxy"):
             monkeypatch.setenv(name, server.url)
         monkeypatch.setattr(Settings.get(), "sas_url", f"{server.url}/token")
-        monkeypatch.setattr("gdiv.scenes.access.TOKEN_RETRIES", 1)
+        monkeypatch.setattr("gdiv.scenes.load.TOKEN_RETRIES", 1)
         yield server
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("fault", "reason"), [(429, "429"), ("slow", "no response within")])
 def test_a_failing_token_service_ends_the_run(fault, reason, signed, glacier, twin, monkeypatch):
-    monkeypatch.setattr("gdiv.scenes.access.PATIENCE", 0.5 if fault == "slow" else 30)
+    monkeypatch.setattr("gdiv.scenes.load.PATIENCE", 0.5 if fault == "slow" else 30)
     signed.broken["/token"] = fault
     with pytest.raises(UnreachableError, match=f"did not sign .*{reason}.*resumes"):
         judge_from(signed, glacier, twin, "planetary-computer", [2020])

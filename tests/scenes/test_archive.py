@@ -15,7 +15,7 @@ from gdiv import find_items, open_archive, open_glacier
 from gdiv.base.errors import SceneError, UnreachableError
 from gdiv.catalog import load_catalog
 from gdiv.scenes import archive, downloads
-from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import grid_of_items
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 YEARS = [2020, 2021, 2022]

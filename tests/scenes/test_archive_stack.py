@@ -29,8 +29,8 @@ from gdiv import (
 from gdiv.base.errors import SceneError, UnreachableError
 from gdiv.catalog import load_catalog
 from gdiv.scenes.archive_stack import ArchiveStack
-from gdiv.scenes.by_place import grid_of_items
-from gdiv.scenes.clouds import BARE, HIDDEN, SHADE, SNOW, UNKNOWN, WATER, to_view
+from gdiv.scenes.choose import grid_of_items
+from gdiv.scenes.cube import BARE, HIDDEN, SHADE, SNOW, UNKNOWN, WATER, to_view
 from gdiv.scenes.rasters import DamageError
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")

@@ -10,9 +10,14 @@ from tiles import invent_item
 
 from gdiv.base.errors import SceneError
 from gdiv.catalog import Season, load_catalog
-from gdiv.jobs.glacier_plan import plan_glacier
-from gdiv.scenes.by_place import grid_of_items, recent_years
-from gdiv.scenes.choose import find_cloudiest, find_useless, list_scenes
+from gdiv.jobs.by_name import plan_glacier
+from gdiv.scenes.choose import (
+    find_cloudiest,
+    find_useless,
+    grid_of_items,
+    list_scenes,
+    recent_years,
+)
 from gdiv.scenes.grid import study_grid
 
 WEST, EAST, WHOLE = (7, 45, 8, 46), (7.9, 45, 9, 46), (7, 45, 9, 46)

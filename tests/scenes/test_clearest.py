@@ -16,11 +16,11 @@ from scipy import ndimage
 import gdiv
 from gdiv.catalog import Glacier, load_catalog
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes.best_pairs import choose_best_sets
-from gdiv.scenes.by_place import grid_of_items
+from gdiv.scenes.choose import grid_of_items
 from gdiv.scenes.clearest import judge_appearance
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, write_items
+from gdiv.scenes.pairs import choose_best_sets
 from gdiv.scenes.sources import resolve_source
 
 SIDE = 96

@@ -14,8 +14,8 @@ from stac_server import StacServer
 from tiles import make_item
 
 from gdiv.base.errors import InputError
-from gdiv.scenes.elevation import NoElevationError, read_elevation
 from gdiv.scenes.grid import study_grid
+from gdiv.scenes.regridding import NoElevationError, read_elevation
 
 
 def write(path, west, columns=90):
@@ -48,7 +48,7 @@ def test_the_tiles_of_a_collection_are_joined(glacier, tiles, monkeypatch):
         elevation = read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
         with pytest.raises(NoElevationError, match=r"no data .*Mer de Glace; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/none", glacier, grid)
-        monkeypatch.setattr("gdiv.scenes.elevation.MAX_TILES", 1)
+        monkeypatch.setattr("gdiv.scenes.regridding.MAX_TILES", 1)
         with pytest.raises(InputError, match=r"1 tiles .*Mer de Glace.; .*GeoTIFF"):
             read_elevation(f"{server.url}/collections/cop-dem-glo-30", glacier, grid)
     whole = read_elevation(write(tiles / "whole.tif", 6.92), glacier, grid)

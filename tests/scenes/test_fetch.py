@@ -14,8 +14,7 @@ import shapely
 from small_world import locate, write_scene, write_scenes
 
 from gdiv.base.errors import LIMITS, LimitError
-from gdiv.jobs.by_name import load_planned, open_glacier
-from gdiv.jobs.glacier_plan import plan_glacier
+from gdiv.jobs.by_name import load_planned, open_glacier, plan_glacier
 from gdiv.scenes import fetch
 from gdiv.scenes.fetch import CacheError
 

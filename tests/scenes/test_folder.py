@@ -13,9 +13,9 @@ from rasters import write_geotiff
 import gdiv
 from gdiv.base.errors import InputError
 from gdiv.command import main
-from gdiv.scenes.clouds import HIDDEN, SNOW, read_views
+from gdiv.scenes.cube import HIDDEN, SNOW, read_views
 from gdiv.scenes.folder_items import format_files, write_items
-from gdiv.scenes.item_files import adapt_to_items
+from gdiv.scenes.sources import adapt_to_items
 
 IMAGE = render()
 WEST = np.arange(96) < 60

@@ -9,12 +9,13 @@ from pyproj import Geod, Transformer
 from gdiv.base.errors import InputError
 from gdiv.scenes.grid import (
     choose_projection,
+    describe_difference,
     lazy_if_large,
     map_scale,
     meridian_convergence,
+    metric_grid,
     study_grid,
 )
-from gdiv.scenes.placing import describe_difference, metric_grid
 
 
 @pytest.mark.parametrize(

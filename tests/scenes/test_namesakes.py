@@ -14,7 +14,7 @@ from stac_server import Handler
 
 import gdiv
 from gdiv.scenes.inventory import _warn_of_sector, is_outline
-from gdiv.scenes.spelling import match_names, suggest_names
+from gdiv.scenes.namesakes import match_names, suggest_names
 
 #: Names as they are written, and as they are typed without accents.
 NAMES = {

@@ -7,7 +7,7 @@ import pytest
 from gdiv.base.errors import SceneError
 from gdiv.catalog import Glacier, Pairing, load_catalog
 from gdiv.scenes import pairs
-from gdiv.scenes.best_pairs import admit_best, choose_best_sets
+from gdiv.scenes.pairs import admit_best, choose_best_sets
 
 
 def draw_clear_scenes(counts, seed):

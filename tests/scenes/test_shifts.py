@@ -10,8 +10,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.pixels.textures import fractal_texture
-from gdiv.scenes.ground_agreement import CELL, register_on_agreeing_ground
-from gdiv.scenes.shifts import MIN_BLOCKS, measure_shift
+from gdiv.scenes.shifts import CELL, MIN_BLOCKS, measure_shift, register_on_agreeing_ground
 
 SIDE = 256
 TEXTURE = fractal_texture(SIDE, 1.2, seed=1)

@@ -11,9 +11,8 @@ from tiles import invent_item
 
 from gdiv.catalog import load_catalog
 from gdiv.scenes.archive import find_items
-from gdiv.scenes.item_files import adapt_to_items
-from gdiv.scenes.item_tables import describe_items, refuse_link
-from gdiv.scenes.stac_items import read_box, read_grid
+from gdiv.scenes.sources import adapt_to_items
+from gdiv.scenes.stac_items import describe_items, read_box, read_grid, refuse_link
 
 ARCHIVE = load_catalog().sources["earth-search"]
 ORBIT, TILE, BASELINE = "sat:relative_orbit", "grid:code", "s2:processing_baseline"

@@ -8,8 +8,7 @@ import pytest
 from hypothesis import given, settings, strategies as st
 
 from gdiv.base.errors import InputError
-from gdiv.scenes.sheets import read_sheet
-from gdiv.scenes.tables import Table
+from gdiv.scenes.tables import Table, read_sheet
 
 HEADINGS = {"name": "name", "date": "date", "x": "x", "y": "y"}
 
@@ -91,16 +90,16 @@ def test_the_sheet_with_the_columns_is_read_and_similar_ones_are_named(tmp_path)
 
 
 def test_a_table_beyond_a_limit_is_refused(read, monkeypatch):
-    monkeypatch.setattr("gdiv.scenes.sheets.MAX_ROWS", 150)
+    monkeypatch.setattr("gdiv.scenes.tables.MAX_ROWS", 150)
     assert len(read("name,x\n" + "A,1\n,\n" * 150).cells) == 150
     with pytest.raises(InputError, match="150 rows"):
         read("name,x\n" + "A,1\n" * 151)
     with pytest.raises(InputError, match="150 rows"):
         open_table(pd.DataFrame({"x": range(151)}))
-    monkeypatch.setattr("gdiv.scenes.sheets.LAST_ROW", 500)
+    monkeypatch.setattr("gdiv.scenes.tables.LAST_ROW", 500)
     with pytest.raises(InputError, match="500 lines"):
         read("name,x" + "\n" * 600)
-    monkeypatch.setattr("gdiv.scenes.sheets.MAX_BYTES", 5)
+    monkeypatch.setattr("gdiv.scenes.tables.MAX_BYTES", 5)
     with pytest.raises(InputError, match="larger than"):
         read("name,x\nA,1")
 

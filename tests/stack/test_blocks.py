@@ -19,10 +19,9 @@ import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.command import main
 from gdiv.maps import tiled
-from gdiv.scenes import elevation, grid
+from gdiv.scenes import grid
 from gdiv.stack import layout
-from gdiv.stack.blocks import Part
-from gdiv.stack.checkpoints import list_blocks, remove_blocks
+from gdiv.stack.blocks import Part, list_blocks, remove_blocks
 
 
 @pytest.mark.parametrize(("scenes", "cover"), [(3, 1), (200, 0.4), (5000, 0.02)])
@@ -196,7 +195,7 @@ def test_the_command_writes_the_same_files_through_a_store(tmp_path, monkeypatch
     small, large = tmp_path / "small", tmp_path / "large"
     assert main(["stack", str(scenes), "-o", str(small)]) == 0
     monkeypatch.setattr(tiled, "MAX_VALUES", 200_000)
-    for module in (grid, elevation):
+    for module in (grid, regridding):
         monkeypatch.setattr(module, "EAGER_PIXELS", 100)
     assert main(["stack", str(scenes), "-o", str(large)]) == 0 == main(["check", str(large)])
     assert {path.name for path in large.iterdir()} == {path.name for path in small.iterdir()}

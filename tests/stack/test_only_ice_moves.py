@@ -49,7 +49,7 @@ def test_a_retreating_front_does_not_flow_up_the_glacier(monkeypatch):
     assert largest_error(velocity, SLOW, above) < 2
     assert (velocity["flags"].isel(above) == 0).mean() > 0.8
     assert velocity.vx.where(velocity["flags"] == 0).min() > -1
-    monkeypatch.setattr("gdiv.stack.preparation.mask_passing_edges", lambda _: None)
+    monkeypatch.setattr("gdiv.stack.one_block.mask_passing_edges", lambda _: None)
     assert gdiv.velocity_from_stack(cube).vx.min() < -20
 
 
@@ -59,7 +59,7 @@ def test_a_faint_front_that_creeps_for_decades_is_flagged(monkeypatch):
     noise = np.random.default_rng(0).normal(0.4, 0.002, cube.reflectance.shape)
     cube["reflectance"] = cube.reflectance.where(~cube.glacier, noise)
     cube = with_front(cube, start=70, rate=0.3)
-    monkeypatch.setattr("gdiv.stack.preparation.mask_passing_edges", lambda _: None)
+    monkeypatch.setattr("gdiv.stack.one_block.mask_passing_edges", lambda _: None)
     monkeypatch.setattr("gdiv.stack.false_motion.OPPOSED", -2)
     monkeypatch.setattr("gdiv.stack.false_motion.MELT", 0)
     assert (gdiv.velocity_from_stack(cube)["flags"] != 0).all()

@@ -13,12 +13,18 @@ from local_archive import judge
 from places import file_source
 
 import gdiv
-from gdiv.base import cluster, installation
-from gdiv.base.cluster import ADDRESS, connect, use_cluster
+from gdiv import average_pairs, label_pairs, prepare_images
+from gdiv.base import installation, parallel
 from gdiv.base.errors import StudyError
-from gdiv.base.parallel import CLUSTER_FAILURES, count_threads, map_tasks
+from gdiv.base.parallel import (
+    ADDRESS,
+    CLUSTER_FAILURES,
+    connect,
+    count_threads,
+    map_tasks,
+    use_cluster,
+)
 from gdiv.catalog import Chain
-from gdiv.paper import average_pairs, label_pairs, prepare_images
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.outlines import read_outline
 from gdiv.study.opening import open_study
@@ -103,7 +109,7 @@ assert study.save("mine", dataset("").assign(v=(("y", "x"), on_worker))).v.sum()
 
 @pytest.mark.slow
 def test_an_unreachable_scheduler_gives_one_message(tiny, monkeypatch):
-    monkeypatch.setattr(cluster, "PATIENCE", 1.0)
+    monkeypatch.setattr(parallel, "PATIENCE", 1.0)
     with pytest.raises(StudyError, match="cannot be reached.*omit both"):
         tiny.run(cluster="tcp://127.0.0.1:9")
     assert not tiny.folder.exists()
@@ -111,7 +117,7 @@ def test_an_unreachable_scheduler_gives_one_message(tiny, monkeypatch):
 
 @pytest.mark.slow
 def test_a_cluster_without_workers_gives_one_message(monkeypatch):
-    monkeypatch.setattr(cluster, "PATIENCE", 1.0)
+    monkeypatch.setattr(parallel, "PATIENCE", 1.0)
     with LocalCluster(n_workers=0, dashboard_address=":0") as empty:
         monkeypatch.setenv(ADDRESS, empty.scheduler_address)
         with pytest.raises(StudyError, match="has no worker; start one"):
@@ -120,11 +126,11 @@ def test_a_cluster_without_workers_gives_one_message(monkeypatch):
 
 @pytest.mark.slow
 def test_the_loss_of_all_workers_is_reported_and_aborts(workers, monkeypatch, capsys):
-    monkeypatch.setattr(cluster, "REMINDER", 0.5)
-    monkeypatch.setattr(cluster, "ABORT_AFTER", 1.0)
+    monkeypatch.setattr(parallel, "REMINDER", 0.5)
+    monkeypatch.setattr(parallel, "ABORT_AFTER", 1.0)
     client = Client(workers.scheduler_address)
     workers.scale(0)
-    cluster._watch(client, "tcp://scheduler")
+    parallel._watch(client, "tcp://scheduler")
     out = capsys.readouterr().out
     assert "tcp://scheduler has no worker; waiting for one for" in out
     assert "aborted: tcp://scheduler has had no worker for" in out

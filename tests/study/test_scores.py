@@ -11,9 +11,8 @@ import xarray as xr
 from gdiv import format_scores, score_maps
 from gdiv.maps.field import Field
 from gdiv.maps.flags import FLAGS
-from gdiv.maps.headline import find_headline
-from gdiv.maps.summaries import summarise_headline
-from gdiv.study.front_page import STACK, list_answer, state_answer
+from gdiv.maps.summaries import find_headline, summarise_headline
+from gdiv.study.scores import STACK, list_answer, state_answer
 
 
 def make_map(trusted=40):

@@ -1,14 +1,29 @@
-"""Fit a line to the speeds of some years, and say in words whether they have changed."""
+"""Standard errors of speeds, means and trends, and the digits and words that they warrant."""
 
+import math
 from typing import Any, NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 import pandas as pd
+import xarray as xr
 from scipy.special import chdtrc
 
 from gdiv.base.conventions import DAYS_PER_YEAR
-from gdiv.maps.rounding import choose_unit, format_percent, format_value
 from gdiv.pixels.arrays import Series
+
+#: Minimum speed, m/yr, to avoid division by zero.
+MIN_SPEED = 1e-6
+#: Attribute of a velocity with the correlation length of its errors, metres.
+CORRELATION_LENGTH = "correlation_length"
+#: Fraction of the error variance of a pixel that is common to a whole area of any size. Chosen on
+#: the twins of Argentière and Tasman.
+COMMON = 0.1
+
+#: Smallest speed that gets digits of its own, m/yr.
+FINEST = 0.001
+#: Units in which a flux is stated, by their size in m³/yr.
+FLUX_UNITS = {1e9: "km³/yr", 1e6: "million m³/yr", 1e3: "thousand m³/yr", 1.0: "m³/yr"}
 
 #: Standard errors from which a trend or a speed is significant; chance gives that once in twenty.
 SIGNIFICANT = 2.0
@@ -18,6 +33,79 @@ UNLIKELY = 0.002
 PEAK = 1.5
 #: Change over the mean speed with which a line ends just above zero.
 LARGEST_CHANGE = 1.9
+
+
+def speed_error(velocity: xr.Dataset) -> xr.DataArray:
+    """Propagate ``vx_error`` and ``vy_error`` to the error of the speed: 1 sigma, m/yr."""
+    speed = np.maximum(np.hypot(velocity.vx, velocity.vy), MIN_SPEED)
+    along_x = velocity.vx_error * velocity.vx / speed
+    along_y = velocity.vy_error * velocity.vy / speed
+    error = np.sqrt(along_x**2 + along_y**2).astype(np.float32)
+    return error.assign_attrs(units="meter/year", long_name="uncertainty (1 sigma) of the speed")
+
+
+def median_resolution(velocity: xr.Dataset) -> float | None:
+    """Median resolution of a stack in metres; None for other velocities."""
+    values = velocity["resolution"].values if "resolution" in velocity else np.array([])
+    return float(np.nanmedian(values)) if np.isfinite(values).any() else None
+
+
+def stated_length(velocity: xr.Dataset) -> float | None:
+    """Correlation length of the errors in metres; the prior of a stack spreads them this far.
+
+    On eleven drawn tongues, 0.73 of 33 means over parts of the ice were then within one sigma.
+    """
+    length = velocity.attrs.get(CORRELATION_LENGTH, 0)
+    return float(length) if length > 0 else median_resolution(velocity)
+
+
+def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float | None) -> float:
+    """Compute the uncertainty of a mean of pixels with errors `sigma` (m/yr; NaN is ignored).
+
+    There is one independent value per disc of the correlation `length`, in metres like `spacing`.
+    Without a length, all pixels share their error, which is the largest that a mean can have.
+    """
+    finite = sigma[np.isfinite(sigma)]
+    if not finite.size:
+        return np.nan
+    shared = float(finite.mean(dtype=float))
+    if not length:
+        return shared
+    independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
+    variance = float(np.mean(finite**2)) * (COMMON + (1 - COMMON) / independent)
+    return min(float(np.sqrt(variance)), shared)
+
+
+def format_value(value: float, error: float = np.nan) -> str:
+    """Format a speed with its error, if it has one; the digits follow the error, or the speed."""
+    if not np.isfinite(value):
+        return "–"
+    if error >= 10:
+        digits = 0
+    elif error > 0:  # and so not NaN
+        digits = max(1, -math.floor(math.log10(max(error, FINEST))))
+    else:
+        digits = max(1, 1 - math.floor(math.log10(max(abs(value) or 1, FINEST))))
+    spread = f" ± {max(error, 10**-digits):.{digits}f}" if np.isfinite(error) else ""
+    return f"{value:z.{digits}f}{spread}"
+
+
+def choose_unit(values: Any, unit: str) -> tuple[float, str]:
+    """Choose the size and the name of a unit for some values; only a flux gets a larger one."""
+    if unit != FLUX_UNITS[1]:
+        return 1.0, unit
+    largest = np.nanmax(np.abs(values), initial=1)
+    return next((size, name) for size, name in FLUX_UNITS.items() if largest >= size)
+
+
+def format_area(area: float) -> str:
+    """Format an area in km² with its unit; that of a rock glacier is in hectares."""
+    return f"{area:,.1f} km²" if area >= 0.5 else f"{100 * area:.2g} ha"
+
+
+def format_percent(part: float) -> str:
+    """Format the size of a fraction in per cent, without the sign; at least 1."""
+    return f"{max(100 * abs(part), 1):.0f}"
 
 
 class Trend(NamedTuple):
