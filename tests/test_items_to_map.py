@@ -16,7 +16,7 @@ from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
 from gdiv.twin.truth import read_truth
 
-pytestmark = [pytest.mark.slow, pytest.mark.core]
+pytestmark = pytest.mark.slow
 DEMO = gdiv.load_catalog().profiles["demo"]
 STEPS = 100
 
@@ -47,6 +47,7 @@ def score(twin, twin_folder):
     return relative_error
 
 
+@pytest.mark.push
 def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, score, tmp_path):
     ice = twin["masks"].glacier.values
     images = gdiv.prepare_images(cube, ice, DEMO.chain).compute()
@@ -68,6 +69,7 @@ def test_labels_map_the_twin_and_a_network_learns_from_them(cube, pairs, twin, s
     assert score_network() < 0.9 * min(untrained, 1)
 
 
+@pytest.mark.core
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_the_script_of_the_manual_maps_the_twin(
     archive_folder, twin_folder, twin, tmp_path, monkeypatch

@@ -48,6 +48,11 @@ class Valley(NamedTuple):
     pixel_profile: Image  # (H, W)
     rim: Image  # 1 at the margin, 0 beyond the reach of its retreat
 
+    def steepness(self) -> Image:
+        """Compute the change of the profile per pixel across the valley, relative to its value."""
+        across = ((1 - self.profile).clip(0) / (1 - SLIP)) ** (1 / GLEN)
+        return (1 - SLIP) * GLEN * across ** (GLEN - 1) / (self.half_width * self.profile)
+
 
 def find_valley(cells: Cells, spacing: float) -> Valley:
     """Describe the ice with a wall on all sides; the frame is no margin."""

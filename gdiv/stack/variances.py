@@ -54,6 +54,9 @@ class Scales:
     #: Part of the speed that the profile removes at a wall. Ice may slide there, or be dead, and
     #: the images cannot correct a profile that is pixels off.
     wall: float = 0.2
+    #: Error of the place of a wall, pixels. An outline is no better, and may include dead ice. On
+    #: narrow ice, that shifts much of the profile.
+    outline: float = 1.0
     #: Path of the ice through all scenes below which no pair parts the two layers, pixels.
     short_path: float = 2.5
     #: Random fields with which the freedom that the prior leaves is sampled.
@@ -123,7 +126,8 @@ def fixed_variance(state: Solution, measured: Mask) -> Image:
     local = state.prior.local_speed(state.velocity, 0.0) * cells.ice
     variance += (ERRORS.turned * local[:, None] * across) ** 2
     assumed = (1 / state.prior.valley.profile - 1)[:, None] * state.velocity
-    variance += (ERRORS.wall * assumed) ** 2
+    shifted = (state.prior.valley.steepness() * cells.ice)[:, None] * state.velocity
+    variance += (ERRORS.wall * assumed) ** 2 + (ERRORS.outline * shifted) ** 2
     if not stack.separable:
         variance += (ERRORS.orbit_error[not state.at_rest.any()] / stack.interval) ** 2
     return (variance + suspect_drift(state) ** 2).astype(np.float32)

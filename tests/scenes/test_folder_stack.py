@@ -171,7 +171,7 @@ def test_a_folder_without_an_outline_names_the_option(folder, capsys):
     assert main(["stack", str(folder)]) == 1 and "--outline FILE" in capsys.readouterr().err
 
 
-@pytest.mark.core
+@pytest.mark.push
 @pytest.mark.run
 def test_the_rhone_glacier_agrees_with_gps():
     velocity = gdiv.velocity_from_stack(gdiv.open_stack(need_set("swiss/rhone")))

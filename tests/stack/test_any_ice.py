@@ -9,7 +9,7 @@ from scipy import ndimage
 from two_layers import DATES, MIDDLE, make_cube, render_flow
 
 import gdiv
-from bench.tongues import Tongue
+from bench.tongues import Tongue, draw_tongue
 from gdiv.maps.flags import has_flag, is_trusted
 from gdiv.stack.summary import format_stack, summarise_stack
 
@@ -122,6 +122,17 @@ def test_the_outermost_pixels_of_narrow_ice_have_errors_that_cover_their_shear()
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
+def test_the_errors_cover_dead_ice_within_a_narrow_outline():
+    tongue = draw_tongue(5)
+    assert tongue.half_width < 8 and tongue.dead > 0.25
+    cube = tongue.render()
+    velocity, ice = gdiv.velocity_from_stack(cube), cube.glacier.values
+    misses = [velocity.vx, velocity.vy] - tongue.truth(velocity.travel_years)
+    is_wrong = (abs(misses) > 3 * np.array([velocity.vx_error, velocity.vy_error])).any(0)
+    is_trusted = velocity["flags"].values == 0
+    assert is_trusted[ice].mean() > 0.5 and (is_wrong & is_trusted)[ice].mean() < 0.05
+
+
 def test_slow_ice_beside_the_outline_does_not_slow_the_glacier():
     rows, columns = np.indices((128, 160))
     ice = abs(rows - 63.5) < 26

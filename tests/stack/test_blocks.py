@@ -19,7 +19,7 @@ import gdiv
 from gdiv.base.errors import LimitError
 from gdiv.command import main
 from gdiv.maps import tiled
-from gdiv.scenes import grid
+from gdiv.scenes import grid, regridding
 from gdiv.stack import layout
 from gdiv.stack.blocks import Part, list_blocks, remove_blocks
 
