@@ -43,7 +43,7 @@ archive: $(ENV)/study.ready $(ENV)/archive/ready  ## run the study and gdiv glac
 live: $(ENV)/study.ready  ## map and study two surveyed glaciers from the public services, and say which of them work (downloads gigabytes)
 	$(RUN)/python archive/live.py --study
 
-results: $(ENV)/test.ready  ## publish the run of `make real` in results/published and the README; STUDY=folder selects another
+results: $(ENV)/test.ready  ## publish `make real` and bench/choices.py in results/published and the README; STUDY=folder selects another
 	$(RUN)/python results/publish.py $(if $(STUDY),"$(STUDY)")
 
 lint: $(ENV)/test.ready  ## run linters and type checks

@@ -1,7 +1,7 @@
 """Copy the study of the Rhone Glacier into ``results/published``, and its numbers into the README.
 
-`make results` runs this script after `make real`. It solves and trains nothing. The pictures of
-web pages need Chromium.
+`make results` runs this script after `make real` and ``bench/choices.py``. It solves and trains
+nothing. The pictures of web pages need Chromium.
 """
 
 import argparse
@@ -74,6 +74,8 @@ NO_BADGES = (
 def publish(run: Path) -> None:
     """Publish the notebooks, the pictures and the numbers of a finished run."""
     study = open_run(run)
+    if not (of_choices := run.with_name("choices.csv")).exists():
+        raise StudyError(f"{of_choices} is missing; run: python bench/choices.py")
     copies = {}
     for number, stored in list_notebooks(ROOT / "notebooks").items():
         name = f"notebooks/{stored.name}"
@@ -87,6 +89,7 @@ def publish(run: Path) -> None:
             copies[stored.name] = make_reading_copy(stored, run / name, run)
 
     shutil.copyfile(run / "data" / "scores.csv", PUBLISHED / "rhone-scores.csv")
+    shutil.copyfile(of_choices, PUBLISHED / "rhone-choices.csv")
     publish_pictures(study)
     with tempfile.TemporaryDirectory() as temporary:
         here = Path(temporary, "notebooks")
@@ -98,11 +101,12 @@ def publish(run: Path) -> None:
         (PUBLISHED / "notebooks" / name).write_text(text, encoding="utf-8")
 
     scores = study.open("scores").set_index("method")
-    bands = {name: count_bands(study, name) for name in ROWS}
+    choices = pd.read_csv(of_choices, index_col=["choice", "method"])
     answer = state_answer(read_record(run / CLAIMS))
-    fill_blocks(ROOT / "README.md", {"answer": answer, "findings": tabulate_errors(scores, bands)})
+    fill_blocks(ROOT / "README.md", {"answer": answer, "findings": tabulate_errors(choices)})
     every_score = gdiv.format_scores(scores).reset_index(names="method")
-    fill_blocks(ROOT / "docs" / "results.md", {"findings": format_table(every_score)})
+    tables = {"findings": format_table(every_score), "choices": tabulate_choices(choices)}
+    fill_blocks(ROOT / "docs" / "results.md", tables)
     print(f"published {len(copies)} notebooks, {sum(map(len, copies.values())) / 1e6:.1f} MB")
 
 
@@ -226,21 +230,23 @@ def state_answer(claims: Mapping[str, Any]) -> str:
     return ANSWER.format(share=100 * share, speed=speed, error=error, precise=100 * precise)
 
 
-def count_bands(study: Study, method: str) -> int:
-    """Count the bands of a map; only the paper's methods, which have one, do not list them."""
-    return 0 if method == "zero" else study.open(method).attrs.get("bands", "").count(",") + 1
-
-
-def tabulate_errors(scores: pd.DataFrame, bands: Mapping[str, int]) -> str:
-    """Make the table of the errors at GPS."""
-    chosen = scores.loc[list(ROWS)]
+def tabulate_errors(choices: pd.DataFrame) -> str:
+    """Make the README's table of the errors at GPS."""
+    one_band = choices.loc["near-infrared"].loc[list(ROWS)]
+    errors = choices.at_stakes.unstack("choice").loc[list(ROWS)]
     columns = {
         "method": list(ROWS.values()),
-        "bands": [str(bands[name] or "") for name in ROWS],
-        "error, m/yr (95 % interval)": _format_score(chosen, "at_stakes"),
-        "at the six test sites": _format_score(chosen, "test"),
+        "same scenes and band (95 % interval)": _format_score(one_band, "at_stakes"),
+        "at the six test sites": _format_score(one_band, "test"),
+        "mean of six choices of scenes": errors.mean(axis=1, skipna=False).map("{:.1f}".format),
     }
     return format_table(pd.DataFrame(columns))
+
+
+def tabulate_choices(choices: pd.DataFrame) -> str:
+    """Make the table of the errors at GPS in each choice of scenes."""
+    errors = choices.at_stakes.unstack("choice").loc[list(ROWS), choices.index.unique("choice")]
+    return format_table(errors.map("{:.1f}".format).rename(ROWS).reset_index(names="method"))
 
 
 def _format_score(scores: pd.DataFrame, name: str) -> list[str]:

@@ -86,12 +86,11 @@ def test_the_badges_name_the_fork(publish, origin):
 
 
 def test_the_readme_and_notebook_00_show_the_published_scores(publish):
-    scores = pd.read_csv(PUBLISHED / "rhone-scores.csv", index_col="method")
-    for method, title in publish.ROWS.items():
-        row = scores.loc[method]
+    choices = pd.read_csv(PUBLISHED / "rhone-choices.csv", index_col=["choice", "method"])
+    assert publish.tabulate_errors(choices) in README
+    for row in pd.read_csv(PUBLISHED / "rhone-scores.csv").itertuples():
+        assert row.at_stakes == pytest.approx(choices.at_stakes["all", row.method], abs=0.001)
         error = f"{row.at_stakes:.1f} ({row.at_stakes_low:.1f} to {row.at_stakes_high:.1f})"
-        (line,) = (each for each in README.splitlines() if each.startswith(f"| {title} |"))
-        assert line.endswith(f"| {error} | {row.test:.1f} |")
         assert error in COPIES[0].read_text("utf-8")
 
 
