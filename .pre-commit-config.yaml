@@ -20,7 +20,7 @@ repos:
       - id: check-json
       - id: check-merge-conflict
       - id: check-shebang-scripts-are-executable
-        exclude: ^\.ci/(environment|pythons)$ # make runs them with sh
+        exclude: ^\.ci/environment$ # make runs it with sh
       - id: check-symlinks
       - id: check-toml
       - id: check-yaml

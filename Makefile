@@ -1,4 +1,4 @@
-# The README's commands: `make study` and `make test`. They need Python 3.11 to 3.14 and make, nothing else.
+# The README's commands: `make study` and `make test`. They need Python 3.14 and make, nothing else.
 ENV := .venv
 # Two single-threaded test processes use the cores better than one with two threads.
 ONE_THREAD := OMP_NUM_THREADS=1 NUMBA_NUM_THREADS=1
@@ -66,7 +66,7 @@ lint-text:
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
 
 constraints:  ## regenerate constraints.txt and binder/requirements.txt; UPGRADE=--upgrade also upgrades existing pins
-	uv pip compile pyproject.toml --all-extras --universal --python-version 3.11.0 --fork-strategy fewest \
+	uv pip compile pyproject.toml --all-extras --universal --python-version 3.14 --fork-strategy fewest \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 	sh binder/pin
 
@@ -105,7 +105,7 @@ $(ENV)/autorift: bench/autorift.yml
 
 # Each .ready file marks an extra of pyproject.toml as installed in the shared environment; `test` includes the others.
 # TORCH=cuda replaces the installed PyTorch with the CUDA build that suits the card.
-$(ENV)/%.ready: constraints.txt pyproject.toml .ci/environment $(if $(filter cu%,$(TORCH)),FORCE)
+$(ENV)/%.ready: constraints.txt pyproject.toml .python-version .ci/environment $(if $(filter cu%,$(TORCH)),FORCE)
 	sh .ci/environment $(ENV) $*
 	touch $@ $(if $(filter test,$*),$(ENV)/study.ready $(ENV)/site.ready)
 

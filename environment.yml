@@ -4,7 +4,7 @@ name: gdiv
 channels:
   - conda-forge
 dependencies:
-  - python=3.11
+  - python=3.14
   - pip
   - affine>=3
   - aiohttp>=3.11

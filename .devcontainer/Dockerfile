@@ -2,7 +2,7 @@
 # docker run --rm --publish 8888:8888 gdiv      # JupyterLab with the notebooks, at the address that it prints
 
 # What a dev container needs; it makes its own environment from the checkout that is mounted in it.
-FROM python:3.12-slim AS tools
+FROM python:3.14-slim AS tools
 # hadolint ignore=DL3008
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends git make \

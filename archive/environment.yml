@@ -3,7 +3,7 @@ name: gdiv-archive
 channels:
   - conda-forge
 dependencies:
-  - python=3.12
+  - python=3.14
   - pip
   - nginx
   - postgis

@@ -82,7 +82,7 @@ def test_only_the_twin_reads_the_truth():
 
 def test_environment_and_pyproject_name_the_same_packages():
     content = yaml.safe_load((ROOT / "environment.yml").read_text())["dependencies"]
-    conda = {entry for entry in content if isinstance(entry, str)} - {"python=3.11", "pip"}
+    conda = {entry for entry in content if isinstance(entry, str)} - {"python=3.14", "pip"}
     pip = next(entry["pip"] for entry in content if isinstance(entry, dict))
     assert pip == ["-e .[study]"]
 

@@ -18,7 +18,7 @@ from places import ROOT
 posix = pytest.mark.skipif(
     sys.platform == "win32", reason="shell scripts as they run under make on Linux and macOS"
 )
-TOOLS = ("sh", "sort", "cut", "tail", "uname", "env")
+TOOLS = ("sh", "tr", "uname", "env")
 
 
 @pytest.fixture
@@ -51,22 +51,23 @@ def make_environment(path, **variables):
 # An environment whose pip prints its arguments, and knows which build of PyTorch it has fetched.
 PIP = """#!/bin/sh
 case "$*" in
+    *platform*) echo 3.14.0 ;;
     *freeze*) cat "$0.build" ;;
     *--index-url*) echo "$*" | sed 's|.*/whl/|torch==2+|' > "$0.build" ;;
     *install*) echo "asked: $*" ;;
 esac
 """
-# A Python that is too old, one that does not start (like a shim of pyenv), and this one.
-OLD = '#!/bin/sh\ncase "$2" in *platform*) echo 3.10.4;; *) exit 1;; esac\n'
+# A Python of another version, one that does not start (like a shim of pyenv), and the right one.
+OTHER = '#!/bin/sh\ncase "$2" in *platform*) echo 3.15.1;; esac\n'
 SHIM = "#!/bin/sh\necho 'command not found' >&2\nexit 127\n"
 # Its `-m venv` makes a folder in which pip only prints its arguments.
-GOOD = f"""#!/bin/sh
+GOOD = """#!/bin/sh
 if [ "$1" = -m ]; then
     mkdir -p "$3/bin"
     printf '#!/bin/sh\\ncase "$*" in *show*) exit 0;; esac\\necho "asked: $*"\\n' > "$3/bin/python"
     chmod +x "$3/bin/python"
 else
-    exec {sys.executable} "$@"
+    echo 3.14.0
 fi
 """
 
@@ -75,22 +76,21 @@ fi
 def test_another_python_is_chosen_if_python3_is_not_supported(path):
     (path / "mkdir").symlink_to(shutil.which("mkdir"))
     (path / "chmod").symlink_to(shutil.which("chmod"))
-    write_script(path, "python3", OLD)
     write_script(path, "python3.14", SHIM)
-    write_script(path, "python3.12", GOOD)
+    write_script(path, "python3", OTHER)
+    write_script(path, "python", GOOD)
     done = make_environment(path)
     assert done.returncode == 0, done.stderr
-    assert f"({path}/python3.12)" in done.stdout
+    assert "Python 3.14.0 (python)" in done.stdout
 
 
 @posix
 def test_no_usable_python_gives_a_one_sentence_error(path):
-    write_script(path, "python3", OLD)
+    write_script(path, "python3", OTHER)
     done = make_environment(path)
     assert done.returncode == 1 and done.stderr.count("\n") == 1
     assert (
-        "python3 is 3.10.4; gdiv needs Python 3.11 to 3.14" in done.stderr
-        and "make PYTHON=" in done.stderr
+        "python3 is 3.15.1; gdiv needs Python 3.14" in done.stderr and "make PYTHON=" in done.stderr
     )
 
 
@@ -214,7 +214,7 @@ def test_the_wheel_alone_runs_the_study_in_an_empty_folder(wheel, tmp_path):
     [
         ("Linux", "7.0", "cuda", "cu126"),
         ("MINGW64_NT", "8.6", "cuda", "cu126"),
-        ("MINGW64_NT", "12.0", "cuda", "cu130"),
+        ("MINGW64_NT", "12.0", "cuda", "cu132"),
         ("Linux", "", "cu130", "cu130"),
         ("Linux", "7.0", "", "cpu"),
     ],
@@ -233,4 +233,4 @@ def test_the_cuda_build_suits_the_card_and_replaces_another_only_on_request(
     assert done.returncode == 0, done.stderr
     assert installed.read_text().startswith(f"torch==2+{build}")
     pins = (ROOT / re.findall(r"--constraint (\S+)", done.stdout)[-1]).read_text()
-    assert "numpy==" in pins and ("cuda-toolkit" in pins) == (build == "cpu")
+    assert "numpy==" in pins and ("cuda-toolkit" in pins) == ("torch==" in pins) == (build == "cpu")

@@ -40,7 +40,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: "3.12"
+          python-version-file: .python-version
       - run: python -m pip install --constraint constraints.txt jupyter-repo2docker
       - name: refuse to rename a folder of an image, as OverlayFS does by default
         run: echo N | sudo tee /sys/module/overlay/parameters/{metacopy,redirect_dir}

@@ -40,6 +40,9 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version-file: .python-version
       - uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: ~/.cache/gdiv/originals # their host limits anonymous downloads
@@ -57,15 +60,17 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
+      - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
+        with:
+          python-version-file: .python-version
       - run: PATH="$PATH:$CONDA/bin" make real data archive PROFILE=smoke
 
-  # The versions of constraints.txt on the other systems; weekly, with every supported Python.
+  # The versions of constraints.txt on the other systems.
   test:
-    name: Python ${{ matrix.python }}, ${{ matrix.system }}
+    name: checks on ${{ matrix.system }}
     strategy:
       fail-fast: false
       matrix:
-        python: ${{ fromJSON(github.event_name == 'schedule' && '["3.11", "3.12", "3.13", "3.14"]' || '["3.14"]') }}
         system: [macos-latest, windows-latest]
     runs-on: ${{ matrix.system }}
     timeout-minutes: 90
@@ -75,7 +80,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
         with:
-          python-version: ${{ matrix.python }}
+          python-version-file: .python-version
           cache: pip
           cache-dependency-path: constraints.txt
       - run: make "$GOAL"
@@ -92,7 +97,7 @@ jobs:
       matrix:
         include:
           - versions: oldest
-            python: "3.11"
+            python: "3.13" # of Colab
             arguments: --resolution=lowest-direct
           - versions: newest
             python: "3.14"

@@ -7,21 +7,18 @@ import tempfile
 from collections.abc import Callable
 from functools import cache, wraps
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ParamSpec, TypeAlias, TypeVar, Union
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from upath import UPath
 
 
 #: Path of a file or store, local or of any file system of fsspec.
-Location: TypeAlias = Union[Path, "UPath"]
+type Location = Path | UPath
 #: Encodings of the text files that Western editors and spreadsheets write.
 ENCODINGS = ["utf_8", "utf_16", "cp1252", "latin_1"]
 #: File without which a Zarr store cannot be opened.
 ZARR_ROOT = "zarr.json"
-
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
 
 def read_text(path: str | Path) -> str:
@@ -106,7 +103,9 @@ def expand_home(value: Any) -> Any:
     return value
 
 
-def expanding_home(function: Callable[Arguments, Result]) -> Callable[Arguments, Result]:
+def expanding_home[**Arguments, Result](
+    function: Callable[Arguments, Result],
+) -> Callable[Arguments, Result]:
     """Expand all arguments of a public function that takes paths."""
 
     @wraps(function)

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 from gdiv.base.files import Location, cache_folder, hash_file, hash_parts, list_files, read_record
 from gdiv.base.safe_writing import write_json
@@ -49,7 +49,7 @@ FOREIGN = re.compile(
 #: Keys of the checksum of an object on S3, and at Google and Azure.
 CHECKSUMS = ("ETag", "crc32c", "etag")
 #: Number of files, their bytes, and hashes. Stored folders hold these lists, in this form.
-Measure: TypeAlias = list[Any]
+type Measure = list[Any]
 
 
 def hash_values(*values: object) -> str:

@@ -18,7 +18,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from functools import partial
 from itertools import islice
 from operator import call
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 from uuid import uuid4
 
 import dask.config
@@ -39,8 +39,6 @@ if TYPE_CHECKING:
 
 #: Environment variables with the threads of a process. PyTorch and BLAS follow the first.
 VARIABLES = ("OMP_NUM_THREADS", "NUMBA_NUM_THREADS", "OPENCV_FOR_THREADS_NUM", "DASK_NUM_WORKERS")
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 #: Maximum number of tasks computed in parallel by the threads of this machine.
 MAX_THREADS = 8
 #: The same for large results; in a stack, each thread holds the correlations of one pair.
@@ -116,7 +114,9 @@ def without_nested_threads() -> AbstractContextManager[Any]:
     return ThreadpoolController().select(user_api="openmp").limit(limits=1)
 
 
-def in_parallel(function: Callable[[Item], Result], items: Sequence[Item]) -> Iterator[Result]:
+def in_parallel[Item, Result](
+    function: Callable[[Item], Result], items: Sequence[Item]
+) -> Iterator[Result]:
     """Map in order and with few results in memory, on no more threads than OpenCV may use.
 
     A task of Dask uses only its own thread, because Dask runs one on each core.
@@ -163,7 +163,7 @@ def showing_progress(title: str) -> AbstractContextManager[Any]:
     return TqdmCallback(tqdm_class=tqdm, desc=title, unit="task", delay=PROGRESS_DELAY, leave=False)
 
 
-def counting_blocks(blocks: Iterable[Item], total: int, title: str) -> Iterable[Item]:
+def counting_blocks[Item](blocks: Iterable[Item], total: int, title: str) -> Iterable[Item]:
     """Show a bar for blocks after `PROGRESS_DELAY`, unless gdiv's log reports them."""
     from tqdm import tqdm
 
@@ -193,7 +193,7 @@ def count_threads() -> int:
     return 1 if _chosen_scheduler() is get_sync else min(count_cores(), MAX_THREADS)
 
 
-def map_tasks(
+def map_tasks[Item, Result](
     function: Callable[[Item], Result],
     items: Sequence[Item],
     name: str,
@@ -205,7 +205,9 @@ def map_tasks(
     return [results[number] for number in sorted(results)]
 
 
-def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str) -> list[Delayed]:
+def make_tasks[Item](
+    function: Callable[[Item], Any], items: Sequence[Item], name: str
+) -> list[Delayed]:
     """Make one task per item; `name` appears in Dask's dashboard and logs.
 
     The function is sent to each worker once. It must compute lazy arrays with `load_in_task`.
@@ -214,7 +216,7 @@ def make_tasks(function: Callable[[Item], Any], items: Sequence[Item], name: str
     return [delayed(call)(shared, item, dask_key_name=f"{name}-{uuid4().hex}") for item in items]
 
 
-def run_tasks(
+def run_tasks[Item](
     tasks: Mapping[Item, Delayed],
     finished: Callable[[Item, Any], object],
     max_threads: int = MAX_THREADS,
@@ -248,7 +250,7 @@ def run_tasks(
             compute(*tasks.values(), scheduler=THREADS, pool=pool, callbacks=hooks)
 
 
-def stream_tasks(
+def stream_tasks[Item, Result](
     function: Callable[[Item], Result], items: Iterable[Item], name: str
 ) -> Iterator[tuple[int, Result]]:
     """Make a Dask task of each item, and yield its number and its result as it ends.
@@ -285,7 +287,7 @@ def stream_tasks(
             task.release()
 
 
-def load_in_task(lazy: Result, threads: int = 1) -> Result:
+def load_in_task[Result](lazy: Result, threads: int = 1) -> Result:
     """Compute lazy data within a task; waiting for other tasks instead could block all workers."""
     distributed = sys.modules.get("distributed")
     parts = lazy if isinstance(lazy, list) else [lazy]

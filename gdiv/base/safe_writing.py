@@ -17,7 +17,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from gdiv.base.errors import ForeignFileError, StudyError, not_writable
 from gdiv.base.files import ZARR_ROOT, Location
@@ -26,9 +26,9 @@ if TYPE_CHECKING:
     from geopandas import GeoDataFrame
 
 #: Content of a file, or a function that writes a file or a store to the path that it is given.
-Content: TypeAlias = bytes | str | Callable[[Path], object]
+type Content = bytes | str | Callable[[Path], object]
 #: Test of an existing file or store: True if gdiv made it, so that it may be replaced.
-IsOwn: TypeAlias = Callable[[Path], bool]
+type IsOwn = Callable[[Path], bool]
 #: Bytes at the beginning of a file within which its mark stands.
 HEAD = 65_536
 #: Seconds between the attempts to rename a file.

@@ -8,7 +8,7 @@ import numbers
 import warnings
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import geopandas as gpd
 import numpy as np
@@ -52,7 +52,7 @@ PAIRS = (("x", "y"), ("end_x", "end_y"), ("vx", "vy"), ("dx", "dy"))
 #: Systems that are recognised by their numbers: degrees, and the Swiss LV95 and LV03.
 RECOGNISED = (4326, 2056, 21781)
 #: Shapes, a table of points, a longitude and a latitude, or a list of these.
-Where: TypeAlias = Places | pd.DataFrame | Sequence[Any]
+type Where = Places | pd.DataFrame | Sequence[Any]
 
 
 def read_stakes(folder: Path, glacier: Glacier) -> gpd.GeoDataFrame:

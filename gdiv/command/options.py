@@ -4,14 +4,14 @@ import os
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 import click
 
 from gdiv.base.files import expand_home
 from gdiv.base.installation import OWN_CATALOG
 
-Decorator: TypeAlias = Callable[[Callable[..., None]], Callable[..., None]]
+type Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 NUMBER = r"[-+]?\d+(\.\d*)?"
 #: One year or several, as in 2019-2023.
 YEARS = r"\d{4}([-–:, ]+\d{4})*,?"

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -47,7 +47,7 @@ ONE_PAIR = (
     "this map is from one pair of images, which can read too slow where shading or crevasse fields "
     "stay in place; scenes of several summers are more reliable"
 )
-Attributes: TypeAlias = Mapping[Any, Any]
+type Attributes = Mapping[Any, Any]
 #: References, by the text that cites them.
 REFERENCES = {
     "Glen, 1955": "Glen, J. W. (1955). The creep of polycrystalline ice. Proceedings of the Royal "

@@ -7,7 +7,7 @@ a map have the coordinates of its grid, in metres.
 from collections.abc import Iterator
 from contextlib import contextmanager
 from io import BytesIO
-from typing import Any, Literal, TypeAlias, cast
+from typing import Any, Literal, cast
 
 import geopandas as gpd
 import matplotlib.dates as mdates
@@ -76,7 +76,7 @@ OUTLINED: dict[str, Any] = {
 }
 WHITE_TEXT: dict[str, Any] = OUTLINED | {"fontsize": 8, "weight": "bold"}
 #: Data on a grid of projected coordinates ``x`` and ``y``, in metres.
-Gridded: TypeAlias = xr.DataArray | xr.Dataset
+type Gridded = xr.DataArray | xr.Dataset
 #: Height over width below which maps are stacked; side by side, they would be too low to draw.
 WIDE = 0.45
 #: Room for the title of a figure and of a panel, and for a colour bar with its numbers; inches.

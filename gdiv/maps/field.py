@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterator
 from functools import cached_property
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -19,7 +19,7 @@ from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.grid import require_crs
 
 #: Positions in map coordinates, or vectors along the axes of the map: (n, 2), x before y.
-Points: TypeAlias = npt.NDArray[np.floating]
+type Points = npt.NDArray[np.floating]
 #: Relative difference of pixel sizes that counts as none; float32 northings are this coarse.
 SQUARE = 0.05
 #: Passes that find where the ice started. Each divides the error by ten at a strain of 20 %.

@@ -4,7 +4,7 @@ import re
 import warnings
 from collections.abc import Iterable
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import geopandas as gpd
 import numpy as np
@@ -22,9 +22,9 @@ from gdiv.scenes.outlines import Shapes, read_shapes
 from gdiv.scenes.regridding import MODEL_CRS, NODATA_KEYS, Map, decode, interpolate, read_part
 
 #: A file or a GeoDataFrame in any CRS, or one shape in the coordinates of the map.
-Places: TypeAlias = Shapes | shapely.Geometry
+type Places = Shapes | shapely.Geometry
 #: Values of one feature in one period, by their columns.
-Row: TypeAlias = dict[str, Any]
+type Row = dict[str, Any]
 #: Most samples along a line: 10,000 km at 10 m. More reveal a wrong unit or CRS.
 MAX_SAMPLES = 1_000_000
 #: Columns that name a feature, the best first.
@@ -47,7 +47,7 @@ LAYERS = ("v", "vx", "vy", "v_error", "vx_error", "vy_error")
 PACKING = {*NODATA_KEYS, "scale_factor", "add_offset", "valid_min", "valid_max", "valid_range"}
 UNIT = "meter/year"
 #: Metres: one number, a raster file, or a map with a CRS.
-Thickness: TypeAlias = float | str | Path | xr.DataArray | xr.Dataset
+type Thickness = float | str | Path | xr.DataArray | xr.Dataset
 
 
 def read_features(source: Places, kind: str, shape: str, crs: Any) -> gpd.GeoDataFrame:

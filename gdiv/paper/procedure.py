@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import pairwise, product
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import dask.array as da
 import numpy as np
@@ -39,7 +39,7 @@ HALO = 64
 #: Minimum side of a scene in pixels, required by OpenCV's DIS.
 MIN_SIDE = 12
 #: Takes the reference and the secondary, and returns ``u`` and ``v`` in pixels.
-Solver: TypeAlias = Callable[[Image, Image], tuple[Component, Component] | Flow]
+type Solver = Callable[[Image, Image], tuple[Component, Component] | Flow]
 
 
 def screen_pairs(cube: xr.Dataset, ice: Mask, pairs: pd.DataFrame, chain: Chain) -> pd.DataFrame:

@@ -1,27 +1,27 @@
 """Array types whose names imply the shape, windows of a grid, and robust statistics."""
 
 import numbers
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
 #: ``(H, W)``, brightness or another quantity at each pixel; NaN is no data.
-Image: TypeAlias = npt.NDArray[np.floating[Any]]
+type Image = npt.NDArray[np.floating[Any]]
 #: ``(H, W)``, one component of a displacement (pixel) or velocity (m/yr).
-Component: TypeAlias = npt.NDArray[np.floating[Any]]
+type Component = npt.NDArray[np.floating[Any]]
 #: ``(2, H, W)``, a displacement in pixels: along columns, then along rows.
-Flow: TypeAlias = npt.NDArray[np.floating[Any]]
+type Flow = npt.NDArray[np.floating[Any]]
 #: ``(H, W)``, True for the selected pixels.
-Mask: TypeAlias = npt.NDArray[np.bool_]
+type Mask = npt.NDArray[np.bool_]
 #: ``(2, N)`` or ``(2, H, W)``, positions as (column, row) in pixels.
-Points: TypeAlias = npt.NDArray[np.floating[Any]]
+type Points = npt.NDArray[np.floating[Any]]
 #: ``(C, H, W)``, several quantities at each pixel, such as a displacement and its errors.
-Layers: TypeAlias = npt.NDArray[np.floating[Any]]
+type Layers = npt.NDArray[np.floating[Any]]
 #: ``(N,)``, values without positions.
-Series: TypeAlias = npt.NDArray[np.floating[Any]]
+type Series = npt.NDArray[np.floating[Any]]
 #: ``(N,)``, whole numbers, such as the season or the orbit of each scene.
-Integers: TypeAlias = npt.NDArray[np.int64]
+type Integers = npt.NDArray[np.int64]
 
 #: Rows and columns.
 Window = tuple[slice, slice]

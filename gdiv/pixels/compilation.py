@@ -3,7 +3,7 @@
 import inspect
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
@@ -11,9 +11,8 @@ from numba import njit
 
 from gdiv.base.files import hash_parts
 
-Kernel = TypeVar("Kernel", bound=Callable[..., Any])
 #: float32 array that a kernel reads or writes.
-FloatArray: TypeAlias = npt.NDArray[np.float32]
+type FloatArray = npt.NDArray[np.float32]
 #: Literals in kernels are ``f32(0.5)``: a bare ``0.5`` would turn the arithmetic into float64.
 f32 = np.float32
 # Reassociation lets LLVM vectorise the loops over a row. The order of a kernel's loads then decides
@@ -29,7 +28,7 @@ OPTIONS: dict[str, Any] = {
 WITHOUT_ALLOCATION = OPTIONS | {"_nrt": False}
 
 
-def compile_kernel(function: Kernel) -> Kernel:
+def compile_kernel[Kernel: Callable[..., Any]](function: Kernel) -> Kernel:
     """Compile a kernel at its first call and cache the machine code on disk.
 
     Numba raises without a writable cache folder next to the code or in the user's home, as in a
@@ -38,17 +37,17 @@ def compile_kernel(function: Kernel) -> Kernel:
     return _cached(function, OPTIONS)
 
 
-def in_place_kernel(function: Kernel) -> Kernel:
+def in_place_kernel[Kernel: Callable[..., Any]](function: Kernel) -> Kernel:
     """Compile like `compile_kernel`, but sooner, a kernel that makes and returns no array."""
     return _cached(function, WITHOUT_ALLOCATION)
 
 
-def exact_kernel(function: Kernel) -> Kernel:
+def exact_kernel[Kernel: Callable[..., Any]](function: Kernel) -> Kernel:
     """Compile like `in_place_kernel`, but round in the order of the code, as NumPy does."""
     return _cached(function, WITHOUT_ALLOCATION | {"fastmath": False})
 
 
-def _cached(function: Kernel, options: dict[str, Any]) -> Kernel:
+def _cached[Kernel: Callable[..., Any]](function: Kernel, options: dict[str, Any]) -> Kernel:
     try:
         kernel = njit(cache=True, **options)(function)
     except RuntimeError:
@@ -69,7 +68,7 @@ def hash_sources(function: Callable[..., Any]) -> str:
     return hash_parts(*(each.read_bytes() for each in files))
 
 
-def inline_kernel(function: Kernel) -> Kernel:
+def inline_kernel[Kernel: Callable[..., Any]](function: Kernel) -> Kernel:
     """Inline a floating-point function into every kernel that calls it.
 
     Otherwise it is compiled alone and within its caller, and the two versions round differently.

@@ -22,7 +22,7 @@ from contextlib import AbstractContextManager
 from contextvars import ContextVar
 from functools import cache, reduce
 from operator import add
-from typing import Any, Self, TypeAlias
+from typing import Any, Self
 
 import numpy as np
 from numba import types
@@ -39,9 +39,9 @@ RANKS = (ir.IntType(1), INTEGER, SINGLE, ir.DoubleType())
 LANE = ir.IntType(32)
 #: LLVM's builder of the kernel that is being traced.
 BUILDER: ContextVar[Any] = ContextVar("builder")
-Number: TypeAlias = "Value | float"
-Index: TypeAlias = "Value | int"
-Operator: TypeAlias = Callable[["Value", Number], "Value"]
+type Number = Value | float
+type Index = Value | int
+type Operator = Callable[[Value, Number], Value]
 
 
 def _arithmetic(whole: str | None, real: str | None) -> tuple[Operator, Operator]:

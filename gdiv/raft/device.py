@@ -7,7 +7,6 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import deepcopy
 from functools import cache
 from threading import RLock
-from typing import TypeVar
 
 import torch
 
@@ -18,7 +17,6 @@ from gdiv.raft.paper_network import Raft
 DEVICE_VARIABLE = "GDIV_DEVICE"
 #: Side of the images of the trial step, pixels.
 TRIAL_SIDE = 64
-Module = TypeVar("Module", bound=torch.nn.Module)
 _MPS = RLock()
 
 
@@ -66,7 +64,7 @@ def one_thread() -> Iterator[None]:
         torch.set_num_threads(threads)
 
 
-def on_fastest_device(network: Module) -> Module:
+def on_fastest_device[Module: torch.nn.Module](network: Module) -> Module:
     """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
     if not next(network.parameters()).is_cpu or (device := choose_device()) == "cpu":
         return network

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -49,7 +49,7 @@ HELD_OUT_SCENES = 4
 #: Random divisions of the scenes that are compared.
 DIVISIONS = 300
 #: Upper left corner of a tile, (row, column).
-Corner: TypeAlias = tuple[int, int]
+type Corner = tuple[int, int]
 #: Weight of a label beside its length in pixels, so that a slow glacier has samples too.
 MIN_WEIGHT = 0.02
 #: Pixels of the images around a held-out tile that the network sees, as it does in a whole scene.
@@ -58,7 +58,7 @@ MARGIN = 16
 MIN_RELIABLE = 0.5
 #: A pair ``(2 C, H, W)``, the bands of the reference and then of the secondary, NaN no data; and
 #: its flow ``(2, H, W)`` in pixels, NaN where unknown.
-Sample: TypeAlias = tuple[Image, Flow]
+type Sample = tuple[Image, Flow]
 
 
 class Tile(NamedTuple):

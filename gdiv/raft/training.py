@@ -20,7 +20,7 @@ from contextlib import nullcontext
 from copy import deepcopy
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import torch
@@ -49,7 +49,7 @@ VALIDATIONS = 25
 #: other. The trainings of the demo are five times smaller.
 SMALL_STEP = 1e10
 #: Inputs of a network, and their target.
-Batch: TypeAlias = tuple[Any, torch.Tensor]
+type Batch = tuple[Any, torch.Tensor]
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 from textwrap import shorten
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 import pandas as pd
@@ -58,7 +58,7 @@ COLUMNS = (
     "solved_with", "mean_speed", "mean_error", "trusted",
 )  # fmt: skip
 #: Rows of that summary by the key of their glacier.
-Rows: TypeAlias = dict[str, dict[str, Any]]
+type Rows = dict[str, dict[str, Any]]
 
 
 def run_region(

@@ -15,7 +15,7 @@ import zlib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
-from typing import BinaryIO, TypeVar
+from typing import BinaryIO
 from urllib.parse import urlsplit
 
 import requests
@@ -31,7 +31,6 @@ from gdiv.base.safe_writing import replacing
 with warnings.catch_warnings(action="ignore", category=TqdmWarning):  # a notebook without widgets
     import pooch
 
-Content = TypeVar("Content")
 #: Seconds without a response after which a request is abandoned.
 TIMEOUT = 30
 #: Repetitions of a failed request, and the factor of their pauses, which double, seconds.
@@ -87,7 +86,7 @@ def refuse_password(address: str) -> None:
         raise ValueError("a URL must not contain a password; keep it in ~/.netrc")
 
 
-def read_first(addresses: Sequence[str], read: Callable[[str], Content]) -> Content:
+def read_first[Content](addresses: Sequence[str], read: Callable[[str], Content]) -> Content:
     """Read the first address that has its file; after a failure, only files of the same name."""
     faults: list[str] = []
     failed_name = None
@@ -122,7 +121,7 @@ def _file_name(address: str) -> str:
     return PurePosixPath(urlsplit(address).path).name
 
 
-def read_remote(url: str, read: Callable[[BinaryIO], Content]) -> Content:
+def read_remote[Content](url: str, read: Callable[[BinaryIO], Content]) -> Content:
     """Call `read` with a URL as a file, of which only the bytes that it reads are requested."""
     import aiohttp  # slow to import, and local scenes do not need it
     import fsspec

@@ -5,7 +5,6 @@ After a failed request, the next run therefore resumes.
 
 import math
 import shutil
-import threading
 import zipfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -67,9 +66,6 @@ SAMPLED = 5
 #: Remedies for a damaged file in a lazy cube, and for a full cache.
 LEAVE_OUT = "leave this scene out, as gdiv.open_glacier does with fetch=True"
 ADVICE = "free some space, or set XDG_CACHE_HOME to a folder on another disk; the command resumes"
-
-#: NumPy parses the header of an array as Python, which version 3.11 cannot do in two threads.
-_PARSING = threading.Lock()
 
 
 class CacheError(FixableError):
@@ -231,7 +227,7 @@ def list_missing(file: File, lattice: Lattice, squares: Sequence[Square]) -> lis
 def _read_cached(path: Path) -> Image | None:
     """Read a square; None if its file is missing, or fails its checksum."""
     try:
-        with path.open("rb") as file, np.load(file) as members, _PARSING:
+        with path.open("rb") as file, np.load(file) as members:
             packed = members["blosc"]
     except (OSError, EOFError, ValueError, KeyError, zipfile.BadZipFile):
         return None

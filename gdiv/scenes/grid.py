@@ -10,7 +10,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import lru_cache
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 import dask.array as da
 import numpy as np
@@ -36,7 +36,7 @@ LAYER_CHUNK = 512
 #: Attributes of the scale of a projection.
 MAP_SCALE = {"units": "1", "long_name": "map distance per ground distance"}
 #: West, south, east, north in degrees; west exceeds east if the box crosses 180 degrees.
-Box: TypeAlias = tuple[float, float, float, float]
+type Box = tuple[float, float, float, float]
 #: Name of the CF grid mapping, which rioxarray and odc-geo also find where the link to it was lost.
 GRID_MAPPING = "spatial_ref"
 #: The same in cubes of ITS_LIVE.

@@ -8,7 +8,6 @@ import re
 import warnings
 from contextlib import suppress
 from datetime import datetime
-from typing import TypeAlias
 
 import geopandas as gpd
 import numpy as np
@@ -19,7 +18,7 @@ from gdiv.base.errors import counted, listed
 from gdiv.scenes.dates import DateError, parse_date
 
 #: The identifier or name of a glacier, and a day. All polygons of one survey share them.
-Survey: TypeAlias = tuple[str, str]
+type Survey = tuple[str, str]
 #: Column with the layer of each shape, in files with several.
 LAYER = "gdiv_layer"
 #: Words in the names of layers.

@@ -7,7 +7,6 @@ from dataclasses import dataclass
 from datetime import datetime
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TypeAlias
 
 import geopandas as gpd
 
@@ -21,7 +20,7 @@ from gdiv.scenes.outlines import VECTOR_SUFFIXES, Shapes, read_inventory
 from gdiv.scenes.rgi import NEAR, InventoryError, box_around, measure_area, parse_identifier
 
 #: A name, an identifier, a longitude and a latitude, or an outline.
-Place: TypeAlias = Shapes | tuple[float, float]
+type Place = Shapes | tuple[float, float]
 POSITION = re.compile(r"([-+]?\d+(?:\.\d*)?)[,\s]+([-+]?\d+(?:\.\d*)?)")
 #: An identifier of GLIMS names a point on its glacier, in thousandths of a degree.
 GLIMS = re.compile(r"G(\d{6})E(\d{5})([NS])", re.I)

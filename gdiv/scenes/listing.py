@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
 from datetime import date
 from pathlib import Path, PurePosixPath
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
@@ -75,7 +75,6 @@ SCENE_HEADINGS = {
 }
 #: A row of the table of files of `gdiv.scenes.load`, while it is being made.
 Row = dict[str, Any]
-Thing = TypeVar("Thing")
 #: Note for files of several bands without a known name.
 FIRST_BAND = (
     "no band is described as near infrared, so the first one is matched; choose another by its "
@@ -325,7 +324,7 @@ def _resolve_cell(cell: str, folder: Path, by_name: dict[str, list[Path]]) -> li
     return None
 
 
-def group_by(things: Iterable[Thing], key: Callable[[Thing], Hashable]) -> list[list[Thing]]:
+def group_by[Thing](things: Iterable[Thing], key: Callable[[Thing], Hashable]) -> list[list[Thing]]:
     """Group things by a key, in their order."""
     groups: dict[Hashable, list[Thing]] = {}
     for thing in things:

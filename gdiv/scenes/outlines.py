@@ -7,7 +7,7 @@ import zipfile
 from collections.abc import Sequence
 from datetime import datetime
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import geopandas as gpd
 import numpy as np
@@ -40,7 +40,7 @@ COMPANION_NAMES = {
 }
 
 #: A file, or shapes with a CRS.
-Shapes: TypeAlias = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
+type Shapes = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
 #: Distance from the images beyond which shapes are not needed, m; far above any margin of the ice.
 REACH = 10_000
 #: Shapes with more vertices are simplified by this fraction of a pixel, since the time to find the

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import geopandas as gpd
 import numpy as np
@@ -34,7 +34,7 @@ from gdiv.scenes.regridding import (
 )
 
 #: A dataset or a dictionary of layers by their names in `LAYER_NAMES`, or the ice alone.
-Masks: TypeAlias = Mapping[Any, Any] | xr.DataArray | gpd.GeoDataFrame | str | Path
+type Masks = Mapping[Any, Any] | xr.DataArray | gpd.GeoDataFrame | str | Path
 #: Layers beside the images, and their names in lower case, the preferred one first.
 LAYER_NAMES = {
     "glacier": ("glacier", "glacier_mask", "ice", "ice_mask", "outline"),

@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 from datetime import datetime
 from functools import partial
 from pathlib import Path
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
 import geopandas as gpd
@@ -68,8 +68,8 @@ from gdiv.scenes.sensors import describe_sensors, orbit_in_name, orbit_in_tags
 ROLES = ("reference", "secondary")
 
 #: Types of images and of dates that a user may pass.
-Picture: TypeAlias = str | Path | xr.DataArray | npt.NDArray[Any]
-Date: TypeAlias = str | datetime | np.datetime64
+type Picture = str | Path | xr.DataArray | npt.NDArray[Any]
+type Date = str | datetime | np.datetime64
 #: Most pixels of a lazy array that is computed at once, which avoids repeated work.
 MAX_EAGER = 4096**2
 HINT = 'give dates=("2020-08-03", "2021-08-08"), or --dates 2020-08-03 2021-08-08'

@@ -7,7 +7,7 @@ the longer pairs show nothing, a motion that is certain need not be distinct.
 """
 
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -20,7 +20,7 @@ from gdiv.stack.search import SEARCH, Searcher
 
 #: Largest speed of each search, pixels per year, by its lag class; `ANNUAL` stands for the main
 #: pairs.
-Reach: TypeAlias = dict[int, float]
+type Reach = dict[int, float]
 
 
 @dataclass(frozen=True)

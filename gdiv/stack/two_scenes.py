@@ -206,9 +206,7 @@ def _describe_failure(ground: Registration, is_needed: bool) -> str:
         )
     else:
         return ""
-    return (
-        f"stable ground could not be registered: {cause}. docs/measure.md shows a remedy"
-    )
+    return f"stable ground could not be registered: {cause}. docs/measure.md shows a remedy"
 
 
 def _flag_pair(velocity: xr.Dataset, doubts: dict[str, bool]) -> xr.DataArray:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 from urllib.parse import urlsplit
 from urllib.request import url2pathname
 from uuid import uuid4
@@ -28,7 +28,7 @@ from gdiv.jobs.output_folder import Replaced
 
 #: ``by``, the number of the notebook; the hashes of the ``results`` and of the other ``inputs``
 #: that it had read; its own ``hash``; and from ``gdiv run`` its ``code`` and ``execution``.
-Record: TypeAlias = dict[str, Any]
+type Record = dict[str, Any]
 #: Folders of the records, and of the files that are being written.
 RECORDS, UNFINISHED = "records", "unfinished"
 #: Files that state the answer. They move to ``replaced`` as soon as they are out of date.
