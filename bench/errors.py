@@ -50,8 +50,8 @@ def score_tongue(seed: int) -> dict[str, Any]:
     cube = tongue.render()
     velocity, ice = gdiv.velocity_from_stack(cube), cube.glacier.values
     true = tongue.truth(velocity.travel_years)[:, ice]
-    found = np.nan_to_num(velocity[["vx", "vy"]].to_array().values[:, ice])
-    sigmas = velocity[["vx_error", "vy_error"]].to_array().values[:, ice]
+    found = np.nan_to_num(velocity[["vx", "vy"]].to_dataarray().values[:, ice])
+    sigmas = velocity[["vx_error", "vy_error"]].to_dataarray().values[:, ice]
     is_flagged = velocity["flags"].values[ice] != 0
     is_wrong = (abs(found - true) > 3 * sigmas).any(0)
     return measure_coverage(found - true, sigmas) | {

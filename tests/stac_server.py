@@ -166,6 +166,8 @@ class Handler(BaseHTTPRequestHandler):
         if path.path.startswith("/files/"):
             return self.file(path.path.removeprefix("/files/"), parse_qs(path.query))
         if path.path.split("/")[1] in server.buckets:
+            if "prefix" in parse_qs(path.query):  # GDAL asks whether a failed key is a folder
+                return self.send(200, b'<?xml version="1.0"?><ListBucketResult/>', {})
             return self.file(path.path.split("/", 2)[2], {})
         if path.path.startswith("/token"):
             if self.fail(server.fault_of("/token")):

@@ -41,7 +41,7 @@ def score(twin, twin_folder):
     true = np.array([truth.vx, truth.vy])[:, ice]
 
     def relative_error(mosaic):
-        found = np.nan_to_num(mosaic[["vx", "vy"]].to_array().values)[:, ice]
+        found = np.nan_to_num(mosaic[["vx", "vy"]].to_dataarray().values)[:, ice]
         return np.linalg.norm(found - true) / np.linalg.norm(true)
 
     return relative_error
@@ -89,7 +89,7 @@ def test_the_script_of_the_manual_maps_the_twin(
 
     truth, ice = read_truth(twin_folder, twin["masks"]), twin["masks"].glacier.values
     velocity = names["velocity"].sel(y=truth.y, x=truth.x)
-    true, found = (each[["vx", "vy"]].to_array().values[:, ice] for each in (truth, velocity))
+    true, found = (each[["vx", "vy"]].to_dataarray().values[:, ice] for each in (truth, velocity))
     assert np.linalg.norm(np.nan_to_num(found) - true) < 0.2 * np.linalg.norm(true)
     assert is_trusted(velocity["flags"])[ice].mean() > 0.8
     assert (tmp_path / "velocity" / "v.tif").exists()

@@ -279,7 +279,7 @@ def arrange_for_igm(
             model[f"{name}obs"] = model[name]
     for name, component in (("uvelsurfobs", "vx"), ("vvelsurfobs", "vy")):
         model[name] = observed[component].assign_attrs(units="m/y").variable
-    errors = observed[["vx_error", "vy_error"]].to_array().values[:, observed.vx.notnull()]
+    errors = observed[["vx_error", "vy_error"]].to_dataarray().values[:, observed.vx.notnull()]
     if np.isfinite(errors).any():
         model.attrs[IGM_ERROR] = float(np.sqrt(np.nanmean(errors**2)))
     return model.isel(y=slice(None, None, -1))

@@ -44,14 +44,14 @@ def find_ice(velocity: xr.Dataset) -> Mask:
     if "flags" not in velocity:
         return np.ones((velocity.sizes["y"], velocity.sizes["x"]), bool)
     flags = velocity["flags"]
-    # Clipping fills the flags with zero and all else with NaN. gdiv flags each of its own gaps.
+    # Clipping fills the flags with zero or less, and all else with NaN. gdiv flags its own gaps.
     maps = [
         layer
         for layer in without_years(velocity).values()
         if layer.dims == flags.dims and layer.dtype.kind == "f"
     ]
     is_clipped = np.logical_and.reduce(
-        [flags.values == 0, *(np.isnan(each.values) for each in maps)]
+        [flags.values <= 0, *(np.isnan(each.values) for each in maps)]
     )
     is_outside = has_flag(flags, "outside_outline") | (is_clipped & (len(maps) > 1))
     return ~is_outside.transpose("y", "x").values

@@ -88,7 +88,8 @@ def _reproject_maps(velocity: xr.Dataset, crs: int | str | GeoBox, resolution: f
     if "outside_outline" in defined:
         masks["ice"] = ~has_flag(rotated["flags"], "outside_outline")
     fractions = {name: where.astype(np.float32) for name, where in masks.items()}
-    measured = rotated[[*names, *others]].assign(fractions)
+    # In whole numbers, GDAL would turn a count of zero into one.
+    measured = rotated[[*names, *others]].astype(np.float32).assign(fractions)
     coarser = resolution > abs(rotated.rio.resolution()[0])
     resampling = "average" if coarser else "bilinear"
     on_grid = measured.odc.reproject(crs, resolution=resolution, resampling=resampling)

@@ -224,7 +224,8 @@ def solve_shifts(scenes: Scenes, offsets: dict[Pair, Equations]) -> Series:
     floor = PLACEMENT.shift_floor
     limited = Equations(np.array([each.limited(floor).values for each in offsets.values()]))
     unit = np.eye(count)
-    rows = sparse.kron(np.array([unit[j] - unit[i] for i, j, *_ in offsets]), np.eye(2), "csr")
+    steps = sparse.csr_array(np.array([unit[j] - unit[i] for i, j, *_ in offsets]))
+    rows = sparse.kron(steps, np.eye(2), "csr")
     prior = np.eye(2 * count) / PLACEMENT.shift_spread**2
     matrix = rows.T @ block_diagonal(limited.matrix) @ rows + prior
     right = rows.T @ limited.right.ravel()

@@ -293,9 +293,11 @@ def zarr_target(path: Location) -> dict[str, Any]:
 
     Remote stores have no cache of listings, since other processes replace datasets.
     """
+    from zarr.storage import FsspecStore
+
     if isinstance(path, Path):
         return {"store": path.absolute()}  # workers start in other folders
-    return {"store": str(path), "storage_options": dict(path.storage_options)}
+    return {"store": FsspecStore.from_url(str(path), dict(path.storage_options))}
 
 
 def _absolute(url: str) -> str:

@@ -222,7 +222,7 @@ def test_an_error_map_that_ends_within_the_gate_is_named():
     assert row.error_from_thickness.item() == pytest.approx(FLUX / 5, rel=0.01)
 
 
-@pytest.mark.filterwarnings("ignore:invalid value encountered in cast")  # rioxarray, on flags
+@pytest.mark.filterwarnings("ignore:Nodata value not found")  # rioxarray
 def test_clipping_leaves_the_ice_within_the_clip():
     stack = slowing_channel()
     half = gpd.GeoSeries([shapely.Point(CENTRE).buffer(450)], crs=32632)

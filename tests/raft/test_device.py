@@ -1,6 +1,7 @@
 """Choice of the device and its precision, with imitated GPUs."""
 
 from contextlib import nullcontext
+from functools import cache
 from types import SimpleNamespace
 
 import pytest
@@ -27,7 +28,7 @@ def imitate(monkeypatch, *gpus, broken=()):
 
     monkeypatch.delenv("GDIV_DEVICE", raising=False)
     monkeypatch.setattr(torch.cuda, "is_available", lambda: "cuda" in gpus)
-    monkeypatch.setattr(torch.backends.mps, "is_available", lambda: "mps" in gpus)
+    monkeypatch.setattr(torch.backends.mps, "is_available", cache(lambda: "mps" in gpus))
     monkeypatch.setattr(device, "_trial_step", trial)
 
 

@@ -24,7 +24,8 @@ ICE = np.zeros(GRID.shape.yx, bool)
 ICE[12:42, 30:78] = True
 MASK = xr.DataArray(ICE, pixel_centres(GRID), ("y", "x"))
 NUMBERS = MASK.astype("u1").rio.write_crs(32632)
-IN_DEGREES = NUMBERS.odc.reproject(4326, resolution=2e-5)
+# GDAL turns valid zeros into ones if zero is also what fills the corners.
+IN_DEGREES = NUMBERS.odc.reproject(4326, resolution=2e-5, dst_nodata=255)
 
 
 def polygon(rows, columns=slice(None)):
@@ -44,8 +45,8 @@ FORMS = {
     "no data": xr.where(MASK, 1, 255).assign_attrs(_FillValue=255),
     "for each scene": MASK.expand_dims(time=2),
     "degrees": IN_DEGREES,
-    "degrees without a CRS": IN_DEGREES.drop_vars("spatial_ref").drop_attrs(),
-    "CRS of the dataset": NUMBERS.odc.reproject(2154, resolution=2)
+    "degrees without a CRS": (IN_DEGREES == 1).drop_vars("spatial_ref").drop_attrs(),
+    "CRS of the dataset": NUMBERS.odc.reproject(2154, resolution=2, dst_nodata=255)
     .to_dataset(name="ice")
     .reset_coords(),
     "rotated": odc.geo.xr.rasterize(odc.geo.geom.Geometry(OUTLINE.geometry[0], 32632), TURNED),

@@ -113,7 +113,9 @@ FRAME = np.indices(IMAGE.shape)[0] < 20
 
 
 def filled(gaps, value, dtype="u2"):
-    return np.where(gaps, value, IMAGE // (40 if dtype == "u1" else 1)).astype(dtype)
+    return np.where(gaps, np.array(value, dtype), IMAGE // (40 if dtype == "u1" else 1)).astype(
+        dtype
+    )
 
 
 def with_mask(path, numbers=IMAGE):
