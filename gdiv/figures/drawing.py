@@ -14,6 +14,7 @@ from gdiv.base.errors import InputError, require_installed
 from gdiv.base.files import expanding_home, hash_parts
 from gdiv.base.safe_writing import encode_shapes, write_result
 from gdiv.figures.style import GREY, ORANGE, STRETCH
+from gdiv.scenes.grid import crs_of
 
 #: Longer side of the image on the screen, and the most pixels that are sent to the browser.
 SIDE, MAX_CELLS = 700, 500_000
@@ -40,7 +41,7 @@ class OutlineDrawing:
     def __init__(self, scene: xr.DataArray) -> None:
         step = int(np.ceil(np.sqrt(scene.size / MAX_CELLS)))
         self._shown = scene.thin(x=step, y=step).load()
-        self._crs = scene.rio.crs.to_wkt()
+        self._crs = crs_of(scene).to_wkt()
         self._key = f"gdiv outline {self._crs} {scene.rio.bounds()}"
         self._rings: list[Any] = []
 

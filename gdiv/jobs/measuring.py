@@ -51,7 +51,7 @@ from gdiv.maps.uncertainty import format_value
 from gdiv.scenes.folder import OTHER_BAND, UNUSED_MASK, Folder
 from gdiv.scenes.folder_items import USES, format_fates
 from gdiv.scenes.folder_stack import OTHER_YEAR, open_folder
-from gdiv.scenes.grid import grid_crs, with_crs
+from gdiv.scenes.grid import geobox_of, grid_crs, with_crs
 from gdiv.scenes.listing import LEFT_OUT
 from gdiv.scenes.outlines import find_companion
 from gdiv.stack.one_block import MIN_SIDE
@@ -102,7 +102,7 @@ class Options:
         """Read the map to compare with, on the grid of a cube."""
         if not self.compare:
             return None
-        grid = with_crs(cube[["glacier"]], cube.attrs["crs"]).odc.geobox
+        grid = geobox_of(with_crs(cube[["glacier"]], cube.attrs["crs"]))
         return read_other_map(self.compare, Path(self.compare).name, self.compare_period, grid)
 
 

@@ -21,7 +21,14 @@ from gdiv.maps.product_files import REPEATED_ATTRIBUTES
 from gdiv.maps.reprojection import reproject_velocity
 from gdiv.maps.stores import layer_attributes, write_dataset, write_netcdf
 from gdiv.maps.years import list_years, select_year
-from gdiv.scenes.grid import grid_crs, pixel_centres, require_crs, with_crs, without_cf_notes
+from gdiv.scenes.grid import (
+    geobox_of,
+    grid_crs,
+    pixel_centres,
+    require_crs,
+    with_crs,
+    without_cf_notes,
+)
 from gdiv.scenes.regridding import MODEL_CRS, open_map, read_band, read_elevation
 
 AXES = ("y", "x")
@@ -65,7 +72,7 @@ def export_velocity(
         raise ProductError(f"the export would replace its grid {path}; name another output")
     _check_path(target, path, overwrite)
     velocity = require_crs(_choose_year(velocity, target, year))
-    grid, own = _choose_grid(velocity.odc.geobox, grid_file, crs, resolution)
+    grid, own = _choose_grid(geobox_of(velocity), grid_file, crs, resolution)
     if verdict := velocity.attrs.get("verdict"):
         warnings.warn(verdict, stacklevel=4)
     if target in ("igm", "oggm"):

@@ -106,7 +106,8 @@ def is_trusted(flags: xr.DataArray) -> Mask:
         True on that ice. Few pairs are no doubt, because the stated error includes them.
     """
     values = np.nan_to_num(flags.values, nan=FLAGS["no_vector"]).astype(np.int16)
-    return values & (DOUBT_BITS | FLAGS["outside_outline"] | FLAGS["no_vector"]) == 0
+    unusable = DOUBT_BITS | FLAGS["outside_outline"] | FLAGS["no_vector"]
+    return (values & unusable == 0) & (values >= 0)  # clipping fills with a negative number
 
 
 def share_flagged(velocity: xr.Dataset) -> dict[str, float]:

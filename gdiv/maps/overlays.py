@@ -18,6 +18,7 @@ from gdiv.base.errors import InputError, listed, redacted
 from gdiv.maps.field import Field, Points, ProductError
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.axes import LENGTHS, UNSTATED, metres_per
+from gdiv.scenes.grid import geobox_of
 from gdiv.scenes.outlines import Shapes, read_shapes
 from gdiv.scenes.regridding import MODEL_CRS, NODATA_KEYS, Map, decode, interpolate, read_part
 
@@ -168,7 +169,7 @@ QUANTITIES = {"thickness": THICKNESS, "thickness_error": THICKNESS_ERROR}
 
 def read_thickness(source: Thickness, field: Field, name: str) -> Image:
     """Read metres (H, W), NaN without data; `name` is that of the argument."""
-    grid, quantity = field.dataset.odc.geobox, QUANTITIES[name]
+    grid, quantity = geobox_of(field.dataset), QUANTITIES[name]
     if isinstance(source, xr.Dataset):
         source = _choose_variable(source, name)
     if isinstance(source, str | Path):

@@ -32,7 +32,7 @@ from gdiv.maps.stores import (
     north_up,
 )
 from gdiv.maps.years import annual_velocity
-from gdiv.scenes.grid import ITSLIVE_MAPPING, box_polygon, require_crs, with_crs
+from gdiv.scenes.grid import ITSLIVE_MAPPING, box_polygon, crs_of, require_crs, with_crs
 from gdiv.scenes.stac_items import SYNTHETIC
 
 #: Maps in m/yr that become GeoTIFFs, and all that do by default.
@@ -228,7 +228,7 @@ def _describe_item(velocity: xr.Dataset, identifier: str) -> dict[str, Any]:
     start, end = (pd.Timestamp(stated[name]) for name in ("date_start", "date_end"))
     dates = f"{stated['date_start']} {stated['date_end']}"
     scenes = stated.get("scenes", stated.get("scene_dates", dates))
-    crs = velocity.rio.crs
+    crs = crs_of(velocity)
     epsg = crs.to_epsg()
     optional = {
         "description": stated.get("description"),
@@ -291,7 +291,7 @@ def arrange_for_ticoi(stack: xr.Dataset) -> xr.Dataset:
         cube[name] = (("mid_date", "y", "x"), layer.data, layer.attrs)
     for name, own in TICOI_DATES.items():
         cube[name] = ("mid_date", years[own].values, {"long_name": f"{own} of the year"})
-    crs = require_crs(stack).rio.crs
+    crs = crs_of(require_crs(stack))
     cube.attrs = stack.attrs | {"author": "gdiv", "proj4": crs.to_string()}
     # TICOI takes any coordinate other than x and y for the time.
     return with_crs(cube, crs, ITSLIVE_MAPPING).reset_coords(ITSLIVE_MAPPING)

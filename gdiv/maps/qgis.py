@@ -29,6 +29,7 @@ from gdiv.maps.product_files import (
 from gdiv.maps.uncertainty import SIGNIFICANT
 from gdiv.maps.years import annual_velocity, is_stack, select_year
 from gdiv.pixels.arrays import Image
+from gdiv.scenes.grid import geobox_of
 
 #: Names of all files of such a folder.
 LAYER_FILE = re.compile(
@@ -153,7 +154,7 @@ def _draw_arrows(field: Field, keep_flagged: bool) -> gpd.GeoDataFrame:
 
 def _outline_doubts(field: Field) -> gpd.GeoDataFrame:
     flags = np.nan_to_num(field.read("flags")).astype(np.int16)
-    patches = features.shapes(flags, field.doubted, transform=field.dataset.odc.geobox.affine)
+    patches = features.shapes(flags, field.doubted, transform=geobox_of(field.dataset).affine)
     rows = [(int(value), shapely.geometry.shape(patch)) for patch, value in patches]
     return gpd.GeoDataFrame(rows, columns=["flags", "geometry"], crs=field.crs)
 

@@ -18,7 +18,14 @@ from gdiv.maps.periods import own_periods, with_own_period, without_period
 from gdiv.maps.stores import CHANGE_LAYERS, encode_as_cf, layer_attributes
 from gdiv.maps.uncertainty import speed_error
 from gdiv.maps.years import each_year, with_years, without_years
-from gdiv.scenes.grid import grid_crs, meridian_convergence, require_crs, with_crs
+from gdiv.scenes.grid import (
+    crs_of,
+    geobox_of,
+    grid_crs,
+    meridian_convergence,
+    require_crs,
+    with_crs,
+)
 
 #: Maps that do not depend on the axes, so that a new grid only averages them.
 SCALAR_LAYERS = ("count", "quality", "resolution", "v_change_error", *CHANGE_LAYERS)
@@ -31,7 +38,7 @@ AT_ONCE = 100_000_000
 def rotate_to_true_north(velocity: xr.Dataset) -> xr.Dataset:
     """Add ``v_east`` and ``v_north`` (m/yr), and errors that assume independent components."""
     velocity = require_crs(velocity)
-    if not velocity.rio.crs.is_projected:
+    if not crs_of(velocity).is_projected:
         raise ValueError("components of a velocity need a projected CRS in metres, such as UTM")
     if min(velocity.sizes["x"], velocity.sizes["y"]) < 2:
         raise ValueError("the velocity has only one row or column, so its pixel size is unknown")
@@ -92,10 +99,10 @@ def _reproject_maps(velocity: xr.Dataset, crs: int | str | GeoBox, resolution: f
     measured = rotated[[*names, *others]].astype(np.float32).assign(fractions)
     coarser = resolution > abs(rotated.rio.resolution()[0])
     resampling = "average" if coarser else "bilinear"
-    on_grid = measured.odc.reproject(crs, resolution=resolution, resampling=resampling)
+    on_grid: Any = measured.odc.reproject(crs, resolution=resolution, resampling=resampling)
     ice = on_grid.get("ice")
     if ice is not None:  # the ground must not slow a pixel that counts as ice
-        inside = measured.where(masks["ice"]).odc.reproject(
+        inside: Any = measured.where(masks["ice"]).odc.reproject(
             on_grid.odc.geobox, resampling=resampling
         )
         on_grid = on_grid.where(~(ice >= HALF), inside.assign_coords(on_grid.coords))
@@ -121,7 +128,7 @@ def _reproject_maps(velocity: xr.Dataset, crs: int | str | GeoBox, resolution: f
 
 def _direction_of_north(velocity: xr.Dataset) -> tuple[xr.DataArray, xr.DataArray]:
     """Cosine and sine of the angle from grid north to true north at each pixel."""
-    convergence = np.radians(meridian_convergence(velocity.odc.geobox).variable)
+    convergence = np.radians(meridian_convergence(geobox_of(velocity)).variable)
     return xr.DataArray(np.cos(convergence)), xr.DataArray(np.sin(convergence))
 
 

@@ -20,6 +20,7 @@ from gdiv.base.safe_writing import under_ascii_name, write_result
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.years import REPEATS_LABEL
+from gdiv.pixels.arrays import Variable
 from gdiv.scenes.grid import require_crs
 
 #: Global attributes of every product. The history has no date, so that files are reproducible.
@@ -229,7 +230,7 @@ def _create_netcdf(dataset: xr.Dataset, path: Path) -> None:
         netCDF4.set_chunk_cache(*cache)
 
 
-def _tile_shape(layer: xr.Variable, side: int) -> tuple[int, ...]:
+def _tile_shape(layer: Variable, side: int) -> tuple[int, ...]:
     return tuple(max(min(n, side), 1) if dim in ("y", "x") else 1 for dim, n in layer.sizes.items())
 
 

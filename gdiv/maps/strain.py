@@ -13,7 +13,7 @@ import xarray as xr
 from gdiv.maps.field import Field, Points, ProductError
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.uncertainty import SIGNIFICANT, median_resolution
-from gdiv.pixels.arrays import Image
+from gdiv.pixels.arrays import Image, Variable
 from gdiv.scenes.grid import with_crs
 
 #: Full width at half maximum of a Gaussian, in standard deviations.
@@ -138,7 +138,7 @@ class _Planes:
         variance = WORST_CORRELATION * (self._variance * gain).sum(-1)
         return (weights * self._gradient).sum((-2, -1)), np.sqrt(variance)
 
-    def to_layer(self, values: Image, units: str, description: str) -> xr.Variable:
+    def to_layer(self, values: Image, units: str, description: str) -> Variable:
         """Place the values of the n pixels on the map."""
         image = np.full(self._where.shape, np.nan, np.float32)
         image[self._where] = values

@@ -17,7 +17,7 @@ from xarray.core import indexing
 from gdiv.base.errors import InputError
 from gdiv.maps.periods import PERIODS, own_periods, with_own_period
 from gdiv.maps.uncertainty import CORRELATION_LENGTH, stated_length
-from gdiv.pixels.arrays import Series
+from gdiv.pixels.arrays import Series, Variable
 
 #: Maps that a stack has for each year.
 ANNUAL = ("vx", "vy", "v", "vx_error", "vy_error", "v_error", "v_change_error", "count", "flags")
@@ -226,7 +226,7 @@ def join_years(velocity: xr.Dataset, names: Iterable[str]) -> xr.Dataset:
     return with_own_period(annual)
 
 
-def _join_maps(maps: Sequence[xr.Variable]) -> xr.Variable:
+def _join_maps(maps: Sequence[Variable]) -> Variable:
     first = maps[0]
     maps = [each.transpose(*first.dims) for each in maps]
     if any(each.chunks or each._in_memory for each in maps):
@@ -241,7 +241,7 @@ def _join_maps(maps: Sequence[xr.Variable]) -> xr.Variable:
 class _UnreadYears(xr.backends.BackendArray):
     """Maps in a file as one array, of which only the indexed part is read."""
 
-    def __init__(self, maps: Sequence[xr.Variable]) -> None:
+    def __init__(self, maps: Sequence[Variable]) -> None:
         self._maps = maps
         self.shape = (len(maps), *maps[0].shape)
         self.dtype = np.result_type(*(each.dtype for each in maps))
@@ -306,7 +306,7 @@ def split_time_axis(stack: xr.Dataset) -> tuple[xr.Dataset, list[xr.Dataset]]:
     return mean, years
 
 
-def _forget_axis(layer: xr.Variable) -> None:
+def _forget_axis(layer: Variable) -> None:
     """Remove what describes the stored array of all years from the map of one."""
     layer.encoding = {key: text for key, text in layer.encoding.items() if key == "grid_mapping"}
     if "long_name" in layer.attrs:

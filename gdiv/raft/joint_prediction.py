@@ -20,7 +20,7 @@ from gdiv.base.parallel import counting_blocks, stream_tasks, without_nested_thr
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, has_flag
 from gdiv.maps.uncertainty import speed_error
 from gdiv.maps.years import REPEATS_LABEL, change_maps
-from gdiv.pixels.arrays import Flow, Image, Window, overlap, whole_of, within
+from gdiv.pixels.arrays import Flow, Image, Variable, Window, overlap, whole_of, within
 from gdiv.pixels.cells import PATCH, local_mean, spread
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.joint_costs import Frames
@@ -205,14 +205,14 @@ def _run(network: JointRaft, costs: Costs) -> Flow:
         return np.asarray(network(batch)[-1][0].cpu())
 
 
-def _replace(velocity: xr.Dataset, name: str, values: xr.Variable) -> None:
+def _replace(velocity: xr.Dataset, name: str, values: Variable) -> None:
     """Give a variable new values, and keep its attributes and its type."""
     layer = velocity[name].variable
     velocity[name] = layer.copy(data=values.transpose(*layer.dims).data.astype(layer.dtype))
 
 
 def _add_difference(
-    stack: xr.Dataset, difference: xr.Dataset, ice: xr.Variable, has_learned: bool
+    stack: xr.Dataset, difference: xr.Dataset, ice: Variable, has_learned: bool
 ) -> xr.Dataset:
     """Change the vectors, the errors and the flags of the mean or of one year."""
     # 1. Nothing but the ice is mapped.

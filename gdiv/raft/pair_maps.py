@@ -138,7 +138,8 @@ def _around_data(reference: Image, secondary: Image) -> tuple[slice, ...]:
     """Find the rectangle in which either image has data; it begins with a whole cell."""
     *_, rows, columns = np.nonzero(np.isfinite(reference) | np.isfinite(secondary))
     return tuple(
-        slice(max(each.min() // RIM - 1, 0) * RIM, each.max() + 1 + RIM) for each in (rows, columns)
+        slice(max(int(each.min()) // RIM - 1, 0) * RIM, each.max() + 1 + RIM)
+        for each in (rows, columns)
     )
 
 

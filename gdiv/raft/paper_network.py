@@ -53,7 +53,7 @@ class Raft(nn.Module):
         self.update = Update(config)
         self.upsampling = Upsampling(config)
         # This is three times faster for few channels.
-        self.to(memory_format=torch.channels_last)  # type: ignore[call-overload]
+        self.to(memory_format=torch.channels_last)
 
     def forward(self, reference: torch.Tensor, secondary: torch.Tensor) -> list[torch.Tensor]:
         """Predict flows ``(B, 2, H, W)`` in pixels from float32 ``(B, C, H, W)``; NaN is no data.

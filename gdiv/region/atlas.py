@@ -45,7 +45,7 @@ from gdiv.maps.tiled import (
 from gdiv.maps.years import without_years
 from gdiv.pixels.arrays import Series, Window, meet, overlap, within
 from gdiv.region.folders import ATLAS, OUTLINE, PAGE, PRODUCTS, TABLE, list_sheets
-from gdiv.scenes.grid import box_polygon, with_crs
+from gdiv.scenes.grid import box_polygon, crs_of, with_crs
 from gdiv.scenes.stac_items import MARKS
 
 #: Decimals of a pixel to which the grids of one mosaic agree.
@@ -69,7 +69,7 @@ def lattice_of(velocity: xr.Dataset) -> Lattice:
     """Describe the pixels of a velocity; equal ones can be joined."""
     spacing = float(f"{velocity.x.values[1] - velocity.x.values[0]:.8g}")
     phases = (round(float(velocity[axis][0]) / spacing % 1, DECIMALS) % 1 for axis in "yx")
-    return Lattice(velocity.rio.crs.to_string(), spacing, tuple(phases))
+    return Lattice(crs_of(velocity).to_string(), spacing, tuple(phases))
 
 
 def write_mosaic(glaciers: Sequence[xr.Dataset], path: Path) -> StoredMap:
@@ -95,7 +95,7 @@ def _span(axes: list[Series], step: float) -> tuple[Series, list[slice]]:
 def _each_tile(placed: list[Tile], y: Series, x: Series) -> Iterator[Tile]:
     # A glacier with an elevation model defines one more flag.
     model = max((each for _, each in placed), key=lambda each: len(each["flags"].flag_masks))
-    crs = model.rio.crs.to_wkt()
+    crs = crs_of(model).to_wkt()
     model = model.reset_coords(drop=True).drop_encoding().drop_attrs(deep=False)
     for window in list_tiles((len(y), len(x))):
         if near := [(place, each) for place, each in placed if meet(place, window)]:

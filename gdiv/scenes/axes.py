@@ -24,6 +24,7 @@ from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError
+from gdiv.pixels.arrays import Variable
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date
 from gdiv.scenes.grid import (
     GRID_MAPPING,
@@ -344,7 +345,7 @@ def find_time(cube: xr.Dataset) -> Hashable | None:
     return max(found, key=lambda key: candidates[key].ndim, default=None)
 
 
-def _is_plain_number(variable: xr.Variable) -> bool:
+def _is_plain_number(variable: Variable) -> bool:
     return variable.dtype.kind in "iuf" and " since " not in str(variable.attrs.get("units"))
 
 

@@ -14,7 +14,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.parallel import load_in_task
-from gdiv.pixels.arrays import Image
+from gdiv.pixels.arrays import Image, Variable
 from gdiv.scenes.fetch import (
     Lattice,
     Square,
@@ -82,9 +82,7 @@ def open_files(
     return cube.assign_attrs(describe_sensors(files.link[files.band.isin(bands)]))
 
 
-def _open_band(
-    files: pd.DataFrame, scenes: pd.DataFrame, band: str, lattice: Lattice
-) -> xr.Variable:
+def _open_band(files: pd.DataFrame, scenes: pd.DataFrame, band: str, lattice: Lattice) -> Variable:
     own = files[(files.band == band) & files.scene.isin(scenes.index)]
     records = own.to_dict("records")
     tiles = xr.Variable(("scene", "y", "x"), _to_values(open_numbers(records, lattice), records))
@@ -175,7 +173,7 @@ def _tabulate_views(kind: str) -> View:
     return np.select(list(cases.values()), list(cases), BARE).astype(np.uint8)
 
 
-def read_views(cube: xr.Dataset) -> xr.Variable | None:
+def read_views(cube: xr.Dataset) -> Variable | None:
     """Reduce the classifications of a cube, named by their kind, lazily; None without one."""
     views = [
         xr.apply_ufunc(
@@ -218,7 +216,7 @@ def hide_clouds(cube: xr.Dataset) -> xr.Dataset:
     return visible.drop_vars(CLASSES, errors="ignore").assign_coords(overcast=overcast)
 
 
-def _find_overcast(views: xr.Variable, times: pd.DatetimeIndex) -> xr.Variable:
+def _find_overcast(views: Variable, times: pd.DatetimeIndex) -> Variable:
     counts = [each.sum(("y", "x")) for each in (views > UNKNOWN, views == HIDDEN)]
     known, hidden = (each.values for each in load_in_task(counts))
     # A date without any class, such as an empty one, has no rank.

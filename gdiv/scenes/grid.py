@@ -150,6 +150,16 @@ def false_northing(epsg: int | None, target: int | None) -> float:
     return UTM_SOUTH if target // 100 == 327 else -UTM_SOUTH
 
 
+def geobox_of(data: xr.Dataset) -> GeoBox:
+    """Return the grid of a dataset that is known to have one."""
+    return cast(GeoBox, data.odc.geobox)
+
+
+def crs_of(data: xr.Dataset | xr.DataArray) -> Any:
+    """Return the CRS, as rasterio has it, of data that are known to have one."""
+    return data.rio.crs
+
+
 def grid_crs(grid: GeoBox) -> CRS:
     """Return the CRS of a grid; all grids of gdiv have one, although `GeoBox` allows None."""
     return cast(CRS, grid.crs)

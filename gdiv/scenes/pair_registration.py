@@ -26,7 +26,7 @@ from scipy import ndimage
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import with_scene_ids
 from gdiv.base.parallel import load_in_task, map_tasks, showing_progress
-from gdiv.pixels.arrays import Mask
+from gdiv.pixels.arrays import Mask, Variable
 from gdiv.scenes.shifts import (
     MAX_SPREAD,
     MIN_BLOCKS,
@@ -221,7 +221,7 @@ def network_shifts(cube: xr.Dataset, scenes: list[str], ice: Mask) -> pd.DataFra
 
 
 def _measure_pairs(
-    images: xr.Variable, pairs: list[tuple[int, int]], ice: Mask
+    images: Variable, pairs: list[tuple[int, int]], ice: Mask
 ) -> dict[tuple[int, int], dict[str, float]]:
     """Shift of the ice in each pair of images that has enough blocks."""
 

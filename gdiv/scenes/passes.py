@@ -18,6 +18,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.parallel import load_in_task
+from gdiv.pixels.arrays import Variable
 from gdiv.scenes.masks import around_ice, ice_window
 from gdiv.scenes.sensors import COARSE_TERRAIN, FINE_TERRAIN
 from gdiv.scenes.shifts import measure_shift
@@ -74,7 +75,7 @@ def lay_over(images: Iterable[Any]) -> Any:
     return reduce(lambda top, below: np.where(np.isnan(top), below, top), images)
 
 
-def join_tiles(tiles: xr.Variable, scenes: Iterable[Iterable[int]]) -> xr.Variable:
+def join_tiles(tiles: Variable, scenes: Iterable[Iterable[int]]) -> Variable:
     """Join images along ``scene``, given the positions of those of each scene, first on top."""
     positions = [list(each) for each in scenes]
     if all(len(each) == 1 for each in positions):

@@ -22,7 +22,7 @@ from rasterio.windows import Window
 from gdiv.base.errors import InputError, listed, redacted
 from gdiv.base.files import expand_home
 from gdiv.catalog import Glacier
-from gdiv.pixels.arrays import Image
+from gdiv.pixels.arrays import Image, Variable
 from gdiv.scenes.archive import open_service
 from gdiv.scenes.axes import metres_per
 from gdiv.scenes.downloads import is_url, refuse_password
@@ -212,7 +212,7 @@ def describe_resampling(grid: GeoBox) -> str:
     return f"once to pixels of {grid.affine.a:g} m in {crs_name(grid)}, by cubic convolution"
 
 
-def resample(images: xr.Variable, stored: GeoBox, grid: GeoBox) -> xr.Variable:
+def resample(images: Variable, stored: GeoBox, grid: GeoBox) -> Variable:
     """Resample images or masks ``(..., y, x)`` block by block; lazily if they are lazy."""
     is_lazy = images.chunks is not None
     source = images.data if is_lazy else da.from_array(images.values, chunks=-1, name=False)

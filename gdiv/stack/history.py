@@ -398,7 +398,7 @@ def _best_factor(state: Solution, pairs: Pairs, chosen: Mask) -> Image:
         return np.sum([fit.score for _, fit in fits], 0)[cells.patch] / len(pairs) ** 0.5
 
     scores = cells.smooth(
-        np.column_stack([score(each) for each in SPURT_FACTORS]), WINDOW / 2, chosen
+        np.column_stack([score(each) for each in SPURT_FACTORS.tolist()]), WINDOW / 2, chosen
     )
     motion = np.hypot(*state.velocity.T) * typical_interval(pairs)
     is_clear = chosen & (scores.max(1) > SUPPORT.certain) & (motion > SPURTS.motion[0])

@@ -240,7 +240,7 @@ def restore_speed(cells: Cells, equations: Equations, velocity: Image, step: Ima
     """
     new = velocity + step
     gradient, curvature = cells.smooth(equations.after(step).along(new), WEIGHTS.factor_window).T
-    count = min(2 * np.pi * (WEIGHTS.factor_window / CELL) ** 2, cells.ice.sum())
+    count = min(2 * np.pi * (WEIGHTS.factor_window / CELL) ** 2, int(cells.ice.sum()))
     factor = gradient / (curvature + WEIGHTS.redundancy / (count * WEIGHTS.factor_spread**2))
     return step + (factor.clip(-0.5, 1) * cells.ice)[:, None] * new
 

@@ -159,7 +159,7 @@ def image_world(
     # 2. Stable ground changes from day to day: wet rock, melting snow and plants.
     daily = draw_texture(shape, DAILY_SLOPE, rng)
     ground = view.sample_ground(world.ground) * np.exp(conditions.ground_change * daily)
-    reflectance = ground * (1 - ice_fraction) + ice * ice_fraction
+    reflectance: Image = ground * (1 - ice_fraction) + ice * ice_fraction
 
     # 3. Snow has an uneven brightness, and the texture of the ice may show through it.
     snow = _snow_cover(world, view, progress, is_fresh=acquisition.kind == "snow")

@@ -227,6 +227,7 @@ def test_clipping_leaves_the_ice_within_the_clip():
     stack = slowing_channel()
     half = gpd.GeoSeries([shapely.Point(CENTRE).buffer(450)], crs=32632)
     clipped = stack.rio.clip(half)
+    assert not gdiv.is_trusted(clipped["flags"])[clipped.vx.isnull()].any()
     found, wanted = clipped.gdiv.area_means().iloc[0], stack.gdiv.area_means(half).iloc[0]
     assert found.covered == 1 and found["area"] == pytest.approx(wanted["area"], rel=0.01)
 
