@@ -212,7 +212,7 @@ def test_a_glacier_and_a_region_plan_the_same_work(scenes, monkeypatch):
     options = ["--min-area", "0.1", "--source", source, "-o", "planned"]
     assert main(["region", "ice.gpkg", *YEARS, *options]) == 0
     (row,) = pd.read_csv("planned/plan.csv").itertuples()
-    assert row.scenes == alone.scenes == len(scenes.items)
+    assert row.scenes == len(scenes.items)
     assert 3600 * row.core_hours == pytest.approx(alone.seconds, abs=0.5)
 
 

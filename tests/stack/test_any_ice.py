@@ -138,8 +138,9 @@ def test_slow_ice_beside_the_outline_does_not_slow_the_glacier():
     ice = abs(rows - 63.5) < 26
     neighbour = ~ice * (1 - (columns / 56 - 1) ** 4).clip(0)
     speed = 30 * (1 - ((rows - 63.5) / 26) ** 4) * ice + 8 * neighbour
-    cube = render_flow(speed, ice)
-    middle = gdiv.velocity_from_stack(cube).isel(y=slice(56, 72), x=slice(30, -30))
+    with pytest.warns(UserWarning, match="of the stable ground does not agree"):
+        velocity = gdiv.velocity_from_stack(render_flow(speed, ice))
+    middle = velocity.isel(y=slice(56, 72), x=slice(30, -30))
     assert float(middle.vx.mean()) == pytest.approx(30, abs=2)
 
 
