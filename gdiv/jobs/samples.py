@@ -47,7 +47,7 @@ def _render_sample(folder: Path, is_stack: bool) -> None:
     print("rendering the synthetic valley glacier (not satellite data)", flush=True)
     files = list(map(_quote, write_sample(folder, is_stack)))
     *images, outline, _ = files
-    command = " ".join(["stack" if is_stack else "pair", *images])
+    command = " ".join(["stack", images[0]] if is_stack else ["pair", *images])
     print(f"wrote {', '.join(files)}\nnext: gdiv {command} --outline {outline} -o velocity")
 
 

@@ -19,7 +19,9 @@ the other scene and of the mean of the other seasons, each taken both moved and 
 
 ``r`` is what that sum leaves unexplained, ``w`` the weight of the pair's interval in that place
 (`fitting.py`), and ``R`` the rows of the prior (`prior.py`). `take_step` is one Gauss-Newton step
-of ``V``, the lead, ``s`` and ``o``. `one_block.py` has the stages around these steps.
+of ``V``, the lead, ``s`` and ``o``. Each step renews the noise from the residuals and scales ``R``
+by the local speed, and `restore_speed` then undoes the slowing by the prior, so the result is only
+close to a minimum. `one_block.py` has the stages around these steps.
 """
 
 from collections.abc import Iterator

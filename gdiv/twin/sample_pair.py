@@ -33,13 +33,16 @@ SUMMERS = [
 def write_sample(folder: Path, is_stack: bool) -> list[Path]:
     """Write two near-infrared images of the twin a year apart, the outline and the true speed.
 
-    If it `is_stack`, a folder of three summers is added, and is listed in place of the two images.
+    If it `is_stack`, a folder of three summers is added, and is listed first.
     All are marked as synthetic, and no existing file is replaced.
     """
     pair = {each: folder / f"scene_{each.day:%Y%m%d}.tif" for each in ACQUISITIONS}
     scenes, outline, speed = (folder / n for n in ("my-scenes", "glacier.gpkg", "true_speed.tif"))
-    plan, images = (SUMMERS, [scenes]) if is_stack else (ACQUISITIONS, list(pair.values()))
-    for file in (*images, *pair.values(), outline, speed):
+    plan = SUMMERS if is_stack else ACQUISITIONS
+    files = [*pair.values(), outline, speed]
+    if is_stack:
+        files.insert(0, scenes)
+    for file in files:
         if file.exists():
             raise ForeignFileError(f"{file} exists; write the sample to another folder")
 
@@ -58,7 +61,7 @@ def write_sample(folder: Path, is_stack: bool) -> list[Path]:
                 shutil.copy(twin / each.identifier / "nir.tif", scenes / name)
         for each, image in pair.items():
             shutil.move(twin / each.identifier / "nir.tif", image)
-    return [*images, outline, speed]
+    return files
 
 
 def _write_true_speed(twin: Path, plan: list[Acquisition], file: Path) -> None:
