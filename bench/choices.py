@@ -1,6 +1,6 @@
 """Repeat the study of the Rhone Glacier on six choices of its scenes; one ranks no methods.
 
-Run ``python bench/choices.py`` after `make real`. It takes about 20 core-minutes, resumes, and
+Run ``python bench/choices.py`` after `make real`. It takes about 25 core-minutes, resumes, and
 writes the errors at GPS to ``runs/choices.csv``, which `make results` publishes.
 """
 
@@ -59,7 +59,8 @@ def main() -> None:
     scores |= {name: score_choice(name) for name in CHOICES}
     table = pd.concat(scores, names=["choice", "method"]).filter(regex="^(at_stakes|test)")
     table.round(3).to_csv(RUNS / "choices.csv")
-    print_table("Error at GPS, m/yr", table.at_stakes.unstack("choice", sort=False))
+    errors = {name: each.at_stakes for name, each in scores.items()}
+    print_table("Error at GPS, m/yr", pd.DataFrame(errors))
 
 
 if __name__ == "__main__":
