@@ -54,7 +54,7 @@ ROWS = {
     "zero": "no motion at all, as a baseline",
     "paper-horn-schunck": "Horn-Schunck on single pairs, as in the paper",
     "paper-raft": "RAFT on single pairs, as in the paper but smaller",
-    "untrained": "RAFT on all pairs, untrained",
+    "untrained": "RAFT on all pairs, untrained, set by hand",
     "joint-raft": "RAFT on all pairs",
     "stack": "**the stack**",
 }

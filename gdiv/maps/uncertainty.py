@@ -192,8 +192,8 @@ def judge_change(periods: pd.DataFrame, unit: str = "m/yr") -> Change:
         )
     else:
         words = (
-            f"no trend is detected {period}: the fitted change is {'+' * bool(change > 0)}"
-            f"{format_value(change, error)} {unit}, and any steady change is less than "
+            f"no trend is detected {period} (fitted: {'+' * bool(change > 0)}"
+            f"{format_value(change, error)} {unit}): any steady change is less than "
             f"{format_value(unseen)} {unit}, or {format_percent(unseen / mean)} % of the mean speed"
         )
     if lacking := [str(year) for year in periods.year if year not in years]:

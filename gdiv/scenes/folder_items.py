@@ -43,7 +43,7 @@ USES = {
     "outline": "read as the outline, unless --outline or the catalog names another file",
     "stable": "read as stable ground",
     "unstable": "read as ground that moves",
-    "stakes": "compared with the velocity",
+    "stakes": "stakes, which will be compared with the velocity",
     "rock": "read by the study as stable ground, unless there is a file named stable",
     "scenes": "read for the dates and orbits of the scenes",
     "NOTE": "read by the study for its limitations",

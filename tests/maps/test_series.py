@@ -83,7 +83,7 @@ def test_the_errors_of_thickness_and_sliding_are_shared_by_all_years(stack):
 def test_steady_ice_states_the_change_that_could_go_unseen():
     row = with_years(make_channel(), STEADY).gdiv.series(point(0, 0)).iloc[0]
     assert not row.significant and row.unseen == pytest.approx(2 * np.sqrt(2), rel=0.01)
-    assert "0.0 ± 1.4 m/yr, and any steady change is less than 2.8 m/yr" in row.change
+    assert "0.0 ± 1.4 m/yr): any steady change is less than 2.8 m/yr" in row.change
 
 
 def test_ice_that_one_year_doubts_is_no_change():

@@ -76,7 +76,7 @@ def test_every_file_is_a_scene_or_has_a_printed_fate(tmp_path, capsys):
         "j.nc": "cannot be read",
         "k.h5": "xarray",
         "l.zarr": "xarray",
-        "stakes.csv": "compared with the velocity",
+        "stakes.csv": "stakes, which will be compared with the velocity",
         "stakes.gpkg": "because stakes.csv is read",
         "poles.csv": "not read",
     }
