@@ -155,8 +155,8 @@ def publish_interactive(study: Study, layout: Any) -> None:
     notice = html.escape(NOTICE) if study.synthetic else ""
     heading = Div(text=f"<b>{title}</b><br>{notice}", disable_math=True)
     page = file_html(column(heading, hv.render(layout, backend="bokeh")), INLINE, study.subject)
-    # Panel, which hvPlot imports, adds a script of its server that the map does not need.
-    page = re.sub(r'<script src="static/.*?</script>', "", page, flags=re.DOTALL)
+    # Panel, which hvPlot imports, adds scripts of other hosts that the map does not need.
+    page = re.sub(r'<script src="[^"]*">\s*</script>', "", page)
     with study.writing(INTERACTIVE_MAP) as path:
         path.write_text(page, encoding="utf-8")
 
