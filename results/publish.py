@@ -43,8 +43,9 @@ CREDIT = (
     "masked to the ice, so there is no stable ground. Contains modified Copernicus Sentinel data "
     "2015 to 2018. GPS: GLAMOS (2025), doi:10.18750/flowvelocity.2025.r2025."
 )
-#: Lines in which a running notebook reports its progress, and the temporary file of a cell.
-NOISE = re.compile(r"^((published |.*\d%\|).*\n?|\S*ipykernel_\d+\S*: )", re.MULTILINE)
+#: Lines in which a notebook reports its progress or a rerun, and the temporary file of a cell.
+REPORTS = r"published |.*\d%\||earlier results are kept |\S+ is out of date"
+NOISE = re.compile(rf"^(({REPORTS}).*\n?|\S*ipykernel_\d+\S*: )", re.MULTILINE)
 #: Largest width and height of a picture, pixels. Every published version stays in the history.
 LARGEST = (900, 1200)
 #: A picture that is larger with a palette is taken for a map, bytes.
