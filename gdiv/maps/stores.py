@@ -20,8 +20,7 @@ from gdiv.base.safe_writing import under_ascii_name, write_result
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import with_own_period
 from gdiv.maps.years import REPEATS_LABEL
-from gdiv.pixels.arrays import Variable
-from gdiv.scenes.grid import require_crs
+from gdiv.scenes.grid import Variable, require_crs
 
 #: Global attributes of every product. The history has no date, so that files are reproducible.
 CF_ATTRIBUTES = {"Conventions": "CF-1.8", "history": f"created by gdiv {__version__}"}

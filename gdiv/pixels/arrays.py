@@ -1,16 +1,11 @@
 """Array types whose names imply the shape, windows of a grid, and robust statistics."""
 
 import numbers
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import numpy as np
 import numpy.typing as npt
 
-if TYPE_CHECKING:
-    import xarray as xr
-
-#: Values with named axes, but without coordinates.
-type Variable = xr.Variable[Any, Any, Any]
 #: ``(H, W)``, brightness or another quantity at each pixel; NaN is no data.
 type Image = npt.NDArray[np.floating[Any]]
 #: ``(H, W)``, one component of a displacement (pixel) or velocity (m/yr).

@@ -20,13 +20,14 @@ from gdiv.base.parallel import counting_blocks, stream_tasks, without_nested_thr
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, has_flag
 from gdiv.maps.uncertainty import speed_error
 from gdiv.maps.years import REPEATS_LABEL, change_maps
-from gdiv.pixels.arrays import Flow, Image, Variable, Window, overlap, whole_of, within
+from gdiv.pixels.arrays import Flow, Image, Window, overlap, whole_of, within
 from gdiv.pixels.cells import PATCH, local_mean, spread
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.joint_costs import Frames
 from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import Costs, JointRaft, Volume
 from gdiv.raft.weights import check_runnable
+from gdiv.scenes.grid import Variable
 from gdiv.scenes.own_cube import restore_order
 from gdiv.stack.assembly import along_paths, fade_frame, limit_of_error
 from gdiv.stack.averaging import Periods

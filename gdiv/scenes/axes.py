@@ -24,12 +24,12 @@ from odc.geo.crs import CRS
 from odc.geo.geobox import GeoBox
 
 from gdiv.base.errors import InputError
-from gdiv.pixels.arrays import Variable
 from gdiv.scenes.dates import DateError, day_comes_first, parse_date
 from gdiv.scenes.grid import (
     GRID_MAPPING,
     GRID_TOLERANCE,
     PIXEL_POSITIONS,
+    Variable,
     crs_name,
     make_grid,
     without_cf_notes,

@@ -14,7 +14,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.base.parallel import load_in_task
-from gdiv.pixels.arrays import Image, Variable
+from gdiv.pixels.arrays import Image
 from gdiv.scenes.fetch import (
     Lattice,
     Square,
@@ -23,7 +23,7 @@ from gdiv.scenes.fetch import (
     open_numbers,
     read_square,
 )
-from gdiv.scenes.grid import MAP_SCALE, grid_crs, lazy_if_large, map_scale, pixel_centres
+from gdiv.scenes.grid import MAP_SCALE, Variable, grid_crs, lazy_if_large, map_scale, pixel_centres
 from gdiv.scenes.load import File
 from gdiv.scenes.masks import MIN_WATER_FRACTION
 from gdiv.scenes.passes import complete_orbits, join_tiles, lay_over

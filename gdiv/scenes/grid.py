@@ -35,6 +35,8 @@ EAGER_PIXELS = 2**22
 LAYER_CHUNK = 512
 #: Attributes of the scale of a projection.
 MAP_SCALE = {"units": "1", "long_name": "map distance per ground distance"}
+#: Values with named axes, but without coordinates.
+type Variable = xr.Variable[Any, Any, Any]
 #: West, south, east, north in degrees; west exceeds east if the box crosses 180 degrees.
 type Box = tuple[float, float, float, float]
 #: Name of the CF grid mapping, which rioxarray and odc-geo also find where the link to it was lost.

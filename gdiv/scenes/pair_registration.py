@@ -26,7 +26,8 @@ from scipy import ndimage
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.formats import with_scene_ids
 from gdiv.base.parallel import load_in_task, map_tasks, showing_progress
-from gdiv.pixels.arrays import Mask, Variable
+from gdiv.pixels.arrays import Mask
+from gdiv.scenes.grid import Variable
 from gdiv.scenes.shifts import (
     MAX_SPREAD,
     MIN_BLOCKS,

@@ -18,7 +18,7 @@ import xarray as xr
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.parallel import load_in_task
-from gdiv.pixels.arrays import Variable
+from gdiv.scenes.grid import Variable
 from gdiv.scenes.masks import around_ice, ice_window
 from gdiv.scenes.sensors import COARSE_TERRAIN, FINE_TERRAIN
 from gdiv.scenes.shifts import measure_shift

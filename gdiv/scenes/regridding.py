@@ -22,7 +22,7 @@ from rasterio.windows import Window
 from gdiv.base.errors import InputError, listed, redacted
 from gdiv.base.files import expand_home
 from gdiv.catalog import Glacier
-from gdiv.pixels.arrays import Image, Variable
+from gdiv.pixels.arrays import Image
 from gdiv.scenes.archive import open_service
 from gdiv.scenes.axes import metres_per
 from gdiv.scenes.downloads import is_url, refuse_password
@@ -32,6 +32,7 @@ from gdiv.scenes.grid import (
     KERNEL,
     LAYER_CHUNK,
     MAX_POSITION_ERROR,
+    Variable,
     cover,
     crs_name,
     define_crs,
