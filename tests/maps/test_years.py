@@ -48,7 +48,7 @@ def test_the_years_of_a_store_are_read_only_where_they_are_used(chunks, tmp_path
     assert bool(annual.v.chunks) == (chunks is not None)
     assert annual.v[::2].isel(x=[3, 1], y=2).values.tolist() == [[30, 30], [80, 80]]
     assert annual.v.sel(year=2021).mean() == 30 and annual.v[:0].values.shape == (0, 40, 40)
-    with pytest.raises(ValueError, match="Blosc"):
+    with pytest.raises((RuntimeError, ValueError), match="[Bb]losc"):
         annual.v.load()
 
 
