@@ -163,7 +163,8 @@ def test_kernels_take_turns(server, tmp_path):
         return next(each["content"] for each in messages if each["msg_type"] == "execute_reply")
 
     def queue_second():
-        second.execute("open('second', 'w').close()")
+        # Otherwise, the kernel discards a cell that arrives just after an error.
+        second.execute("open('second', 'w').close()", stop_on_error=False)
         wait_until(lambda: "one notebook at a time" in str(second.get_iopub_msg(timeout=60)))
 
     # The first kernel is busy until the file "go" exists. Its own child kernel does not wait.

@@ -43,6 +43,8 @@ def folder(tmp_path_factory):
         write_geotiff(folder / name, image.astype(np.float32), "EPSG:32632", transform)
         shutil.copy(folder / name, folder / "scenes")
 
+    speed = np.where(second != first, 30, 0).astype(np.float32)
+    write_geotiff(folder / "true_speed.tif", speed, "EPSG:32632", transform)
     shutil.copytree(folder / "scenes", folder / "my-scenes")
     shutil.copytree(folder / "scenes", folder / "other-scenes")
 
