@@ -30,7 +30,7 @@ dependencies:
   - numba>=0.61.2,<0.69
   - numcodecs>=0.14
   - numpy>=2.1.3
-  - odc-geo>=0.5.4
+  - odc-geo>=0.4.8
   - openpyxl>=3.1.5
   - pandas>=2.2.3,<3
   - papermill>=2.7
@@ -45,7 +45,7 @@ dependencies:
   - pyyaml>=6.0.2
   - rasterio>=1.4.4
   - requests>=2.32.4
-  - rioxarray>=0.26
+  - rioxarray>=0.18.2
   - safetensors>=0.5
   - scipy>=1.15
   - shapely>=2.1
