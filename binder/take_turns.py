@@ -16,6 +16,7 @@ def _take_turns():
     import time
     from contextlib import closing, suppress
     from datetime import UTC, datetime, timedelta
+    from http import HTTPStatus
     from http.client import HTTPConnection
     from pathlib import Path
 
@@ -37,7 +38,13 @@ def _take_turns():
         headers = {"Authorization": f"token {server['token']}"}
         with closing(HTTPConnection("127.0.0.1", server["port"], timeout=120)) as connection:
             connection.request(method, f"{server['base_url']}api/kernels/{path}", headers=headers)
-            return json.load(connection.getresponse())
+            response = connection.getresponse()
+            if response.status == HTTPStatus.FORBIDDEN:  # as from a server without a token
+                raise InputRejected(
+                    "Binder runs one notebook at a time, and this server refuses to restart the "
+                    "other; choose Kernel > Shut Down All Kernels, and run this notebook again"
+                )
+            return json.load(response)
 
     def restart_if_idle(kernel_id):
         kernel = request("GET", kernel_id)

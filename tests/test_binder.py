@@ -121,14 +121,14 @@ def wait_until(condition):
 
 
 @pytest.fixture
-def server(tmp_path):
+def server(tmp_path, request):
     """A Jupyter server with Binder's startup file: a call of its API, and a start of a kernel."""
     startup = tmp_path / "profile_default" / "startup"
     startup.mkdir(parents=True)
     shutil.copy(BINDER / "take_turns.py", startup)
     own = dict.fromkeys(("IPYTHONDIR", "JUPYTER_RUNTIME_DIR"), str(tmp_path))
     command = [sys.executable, "-m", "jupyter_server", "--allow-root", "--ip=127.0.0.1"]
-    command += ["--port=0", "--ServerApp.base_url=/user/reader/"]
+    command += ["--port=0", "--ServerApp.base_url=/user/reader/", *getattr(request, "param", [])]
     with ExitStack() as stack:
         process = stack.enter_context(subprocess.Popen(command, cwd=tmp_path, env=os.environ | own))
         stack.callback(process.terminate)
@@ -137,7 +137,9 @@ def server(tmp_path):
 
         def call(method, path=""):
             address = f"{info['url']}api/kernels{path}"
-            return requests.request(method, address, params={"token": info["token"]}, timeout=60)
+            xsrf = {"_xsrf": "0123"}  # a browser sends this; without a token, the server needs it
+            query = xsrf | {"token": info["token"]}
+            return requests.request(method, address, params=query, cookies=xsrf, timeout=60)
 
         def start_kernel():
             kernel_id = call("POST").json()["id"]
@@ -151,16 +153,17 @@ def server(tmp_path):
         yield call, start_kernel
 
 
+def reply(client):
+    messages = iter(lambda: client.get_shell_msg(timeout=60), None)
+    return next(each["content"] for each in messages if each["msg_type"] == "execute_reply")
+
+
 @on_linux
 @pytest.mark.slow
 def test_kernels_take_turns(server, tmp_path):
     call, start_kernel = server
     _, first = start_kernel()
     second_id, second = start_kernel()
-
-    def reply(client):
-        messages = iter(lambda: client.get_shell_msg(timeout=60), None)
-        return next(each["content"] for each in messages if each["msg_type"] == "execute_reply")
 
     def queue_second():
         # Otherwise, the kernel discards a cell that arrives just after an error.
@@ -190,6 +193,22 @@ while not os.path.exists('go'): time.sleep(0.1)
     # The first kernel has been restarted, and gets its turn again.
     first.execute("assert 'manager' not in globals()")
     assert reply(first)["status"] == "ok"
+
+
+@on_linux
+@pytest.mark.slow
+@pytest.mark.parametrize("server", [["--IdentityProvider.token="]], indirect=True)
+def test_a_refused_restart_ends_the_wait_with_its_remedy(server):
+    call, start_kernel = server
+    first_id, first = start_kernel()
+    _, second = start_kernel()
+    first.execute("1")
+    assert reply(first)["status"] == "ok"
+    second.execute("2", stop_on_error=False)
+    assert "Shut Down All Kernels" in reply(second)["evalue"]
+    call("DELETE", f"/{first_id}")
+    second.execute("2")
+    assert reply(second)["status"] == "ok"
 
 
 @on_linux
