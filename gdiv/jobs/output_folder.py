@@ -211,8 +211,8 @@ def write_outputs(
 
 def _list_untouched(folder: Path) -> list[str]:
     """List the recorded files that are undamaged, and the stores without a file of the user."""
-    intact = [folder / name for name, fault in check_outputs(folder).items() if not fault]
-    return [path.name for path in intact if path.is_file() or is_own_store(path)]
+    intact = [name for name, fault in check_outputs(folder).items() if not fault]
+    return [name for name in intact if (folder / name).is_file() or is_own_store(folder / name)]
 
 
 @contextmanager

@@ -152,6 +152,16 @@ def test_overwriting_discards_only_what_gdiv_has_written(tmp_path):
     assert set(check_outputs(tmp_path / "out").values()) == {""}
 
 
+@pytest.mark.parametrize("overwrite", [False, True])
+def test_an_edited_file_is_kept_although_a_subfolder_has_an_intact_namesake(tmp_path, overwrite):
+    files = dict.fromkeys(["v.tif", "annual/2021/v.tif"], "gdiv's")
+    replaced = Replaced(tmp_path, overwrite)
+    write_outputs(replaced, files, "same")
+    (tmp_path / "v.tif").write_text("edited")
+    write_outputs(replaced, files, "same")
+    assert read_files(replaced.place) == {replaced.place / "v.tif": b"edited"}
+
+
 def test_results_without_a_record_are_kept(folder, velocity):
     (folder / "checksums.json").unlink()
     save_product(velocity, "a", Replaced(folder), {})
