@@ -25,7 +25,7 @@ from scipy.sparse.csgraph import dijkstra
 from gdiv.maps.field import Field, Points, ProductError, each_period
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.overlays import CHECK_PLACE, Places, divide_line, read_places
-from gdiv.maps.stores import north_up
+from gdiv.maps.stores import CHANGE_LAYERS, north_up
 from gdiv.maps.uncertainty import SIGNIFICANT
 from gdiv.maps.years import change_maps, list_years, upgrade, without_years
 from gdiv.pixels.arrays import Image
@@ -50,7 +50,12 @@ Indices = npt.NDArray[np.intp]
 #: Default spacing of the samples in pixels; no method resolves less.
 STEP = 2
 DISTANCE = {"units": "m", "long_name": "distance on the ground from the start of the line"}
-#: Variables of each year in the table of a profile.
+#: Order of the columns in the table of a profile; Zarr opens its maps in no fixed order.
+COLUMNS = (
+    *("vx", "vy", "vx_error", "vy_error", "v", "v_error"),
+    *("count", "flags", "resolution", *CHANGE_LAYERS),
+)
+#: Variables of each year in that table.
 YEARLY = ("v", "v_error", "flags")
 
 
@@ -236,6 +241,8 @@ def fullest_field(velocity: xr.Dataset) -> Field:
 
 def tabulate_profile(profile: xr.Dataset) -> pd.DataFrame:
     """Arrange the profile of a stack with one row per point, and columns such as ``v_2021``."""
-    names = ["distance", "x", "y", *without_years(profile)]
+    maps = set(map(str, without_years(profile)))
+    names = ["distance", "x", "y", *(name for name in COLUMNS if name in maps)]
+    names += sorted(maps - set(COLUMNS))
     names += [f"{name}_{year}" for year in list_years(profile) for name in YEARLY]
     return pd.DataFrame({name: profile[name].values for name in names})

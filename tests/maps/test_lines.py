@@ -8,6 +8,7 @@ from known_flow import CENTRE, FACTORS, line, make_channel, make_flow, point
 from yearly_maps import slowing_channel
 
 import gdiv
+from gdiv.maps.centrelines import tabulate_profile
 from gdiv.maps.field import ProductError
 
 
@@ -53,6 +54,13 @@ def test_a_profile_has_the_speed_of_each_year_and_none_of_the_ground():
     assert profile.v[abs(y) > 301].isnull().all() and (profile["flags"][abs(y) > 301] > 0).all()
     years = gdiv.annual_velocity(stack).gdiv.profile()
     np.testing.assert_allclose(years.v.median("distance"), [60, 50, 40], rtol=0.01)
+
+
+def test_the_columns_of_a_profile_do_not_follow_the_order_of_the_maps():
+    profile = slowing_channel().gdiv.profile()
+    table = tabulate_profile(profile[list(profile)[::-1]])
+    assert table.equals(tabulate_profile(profile))
+    assert list(table)[:5] == ["distance", "x", "y", "vx", "vy"]
 
 
 def test_requests_without_an_answer_state_the_fix():
