@@ -111,7 +111,6 @@ def plan_by_name(
     from gdiv.jobs.by_name import plan_glacier  # loads the inventory's libraries
 
     glacier, source, years, season = request
-    profile = shorten_profile(profile)
     try:
         return plan_glacier(found or glacier, years, season, source, SCENES, profile=profile)
     except UnreadInventoryError:

@@ -19,7 +19,7 @@ from gdiv.jobs.output_folder import Replaced, holding
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.sources import default_source, resolve_source, split_source
 from gdiv.study import naming
-from gdiv.study.parameters import join_words
+from gdiv.study.parameters import change_profile, join_words
 from gdiv.study.records import DESCRIPTION, ResultFolder
 from gdiv.study.results import EARLIER_RECORDS, RUN, list_earlier, with_stored_crs
 from gdiv.study.site import Site
@@ -213,10 +213,16 @@ def _name_run(glacier: str, profile: str, source: str) -> str:
     return f"{glacier}-{profile}{label}"
 
 
-def settle(request: naming.Request, profile: str, folder: ResultFolder) -> None:
-    """Make a locked folder that of a request, after checking that its study can begin."""
+def settle(
+    request: naming.Request, profile: str, folder: ResultFolder, given: dict[str, Any] | None = None
+) -> None:
+    """Make a locked folder that of a request, after checking that its study can begin.
+
+    The costs that it states are those with the `given` parameters of the notebooks.
+    """
     if request.glacier not in load_catalog().glaciers:
-        naming.describe_by_name(request, load_catalog().profiles[profile], folder)
+        brief = naming.shorten_profile(load_catalog().profiles[profile])
+        naming.describe_by_name(request, change_profile(brief, given or {}), folder)
     elif request.years or request.season:
         raise StudyError(
             f"{request.glacier} has its years and its season in the catalog; change them there, "

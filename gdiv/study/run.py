@@ -130,7 +130,7 @@ def run_study(
         connect()
         replaced = Replaced(folder, overwrite)
         if FIRST in chosen:
-            opening.settle(request, profile, ResultFolder(replaced))
+            opening.settle(request, profile, ResultFolder(replaced), given)
         study = opening.open_study(request.glacier, profile, request.source, folder)
         study.results.replaced = replaced
         choose_storage(folder, store)
@@ -327,7 +327,7 @@ def plan_study(glacier: str, profile: str = "demo", source: str = "") -> None:
     request, folder = opening.read_request(glacier, profile, source, "")
     chosen = load_catalog().profiles[profile]
     if request.glacier not in load_catalog().glaciers:
-        naming.plan_by_name(request, chosen)
+        naming.plan_by_name(request, naming.shorten_profile(chosen))
         return
     site = opening.find_site(request.glacier, source, folder)
     if site.is_twin:

@@ -6,7 +6,7 @@ import shutil
 import geopandas as gpd
 import pytest
 from small_world import write_scenes
-from tiny_study import table
+from tiny_study import table, write_notebook
 
 import gdiv
 from gdiv.base.errors import FixableError, StudyError
@@ -59,6 +59,16 @@ def test_files_of_the_user_stay_in_use_for_other_years(begin, name):
     assert study.glacier.years.seasons == [2020, 2021] and len(study.stakes()) == 1
     assert study.outline().area.sum() == pytest.approx(retreated.area.sum(), rel=1e-3)
     assert {name, "stakes.csv"} <= set(clean_study(study.folder))
+
+
+@pytest.mark.parametrize(("given", "stated"), [({}, "200"), ({"steps": 1500}, "1,500")])
+def test_the_plan_states_the_steps_that_will_be_trained(world, tmp_path, capsys, given, stated):
+    (tmp_path / "mine").mkdir()
+    write_notebook(tmp_path / "mine" / "01_nothing.ipynb", ["years", "steps"], "pass")
+    parameters = given | {"years": "2019 2021"}
+    folders = {"workspace": tmp_path / "run", "notebooks": tmp_path / "mine"}
+    gdiv.run_study("Zongo", parameters=parameters, **folders)
+    assert f"training: {stated} steps of the paper's RAFT" in capsys.readouterr().out
 
 
 def test_a_stake_of_the_last_year_is_a_site(begin):
