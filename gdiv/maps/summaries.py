@@ -151,7 +151,7 @@ def format_ground(summary: dict[str, Any]) -> str:
     if summary["stable_bias"] is None:
         return "none"
     bias, spread = (format_speed(summary[name]) for name in ("stable_bias", "stable_nmad"))
-    return f"bias {bias}, NMAD {spread}"
+    return f"bias {bias}, scatter {spread} (NMAD, a robust standard deviation)"
 
 
 def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
