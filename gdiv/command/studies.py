@@ -70,7 +70,8 @@ def _report(folder: Path) -> None:
     results = _relative_if_below(folder, Path.cwd())
     # The page is moved away once its answer is out of date.
     executed = (results / "notebooks").glob("[0-9][0-9]_*.ipynb")
-    first = results / PAGE if (results / PAGE).exists() else max(executed, default=results)
+    latest = max(executed, key=lambda path: (path.stat().st_mtime, path), default=results)
+    first = results / PAGE if (results / PAGE).exists() else latest
     print(f"\nresults: {results}\nstart with: {first}")
     if root := checkout():
         study = shlex.quote(_relative_if_below(folder, root).as_posix())

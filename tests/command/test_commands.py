@@ -225,6 +225,18 @@ def test_the_options_reach_the_study(monkeypatch, tmp_path):
     assert (called["glacier"], called["notebooks"], called["workspace"]) == ("Tasman", "mine", "")
 
 
+def test_without_a_page_the_reader_starts_with_the_notebook_that_has_just_run(
+    monkeypatch, tmp_path, capsys
+):
+    (tmp_path / "notebooks").mkdir()
+    for seconds, name in enumerate(["07_stale.ipynb", "03_repeated.ipynb"]):
+        (path := tmp_path / "notebooks" / name).touch()
+        os.utime(path, (seconds, seconds))
+    monkeypatch.setattr(studies, "run_study", lambda **_: tmp_path)
+    assert main(["run", "Tasman", "--only", "03"]) == 0
+    assert f"start with: {path}" in capsys.readouterr().out
+
+
 def test_a_run_is_found_by_its_glacier_checked_and_removed(tiny, monkeypatch, capsys):
     monkeypatch.chdir(tiny.root)
     tiny.workspace = "runs/tiny-tiny-scenes"
