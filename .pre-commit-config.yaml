@@ -37,7 +37,7 @@ repos:
       - id: python-use-type-annotations
 
   - repo: https://github.com/astral-sh/ruff-pre-commit
-    rev: v0.17.8
+    rev: v0.17.9
     hooks:
       - id: ruff-check
         args: [--fix, --show-fixes]
