@@ -446,4 +446,4 @@ profiles:
       rotations: true
       shifts: 0
       network: paper # or narrow
-      refinements: 4 # as in the one run of this network, on a CPU; the preset has 16
+      refinements: 12 # as in the training of the original RAFT; the preset has 16

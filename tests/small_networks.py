@@ -7,9 +7,9 @@ import torch
 from texture_pairs import move_texture, random_flow
 from torch.utils.data import default_collate
 
+from gdiv import Training, sequence_loss, valid_pixels
 from gdiv.raft.layers import RaftConfig
 from gdiv.raft.paper_network import Raft
-from gdiv.raft.training import Training, sequence_loss, valid_pixels
 
 TINY = RaftConfig(narrow=8, features=16, hidden=16, radius=1, iterations=2)
 

@@ -9,11 +9,11 @@ from places import ROOT
 from stac_server import StacServer
 
 import gdiv
+from gdiv import Training, sequence_loss, training_config, valid_pixels
 from gdiv.maps.flags import is_trusted
 from gdiv.raft.pair_maps import predict_pairs
 from gdiv.raft.pair_samples import cut_tiles
 from gdiv.raft.paper_network import new_network
-from gdiv.raft.training import Training, sequence_loss, training_config, valid_pixels
 from gdiv.twin.truth import read_truth
 
 pytestmark = pytest.mark.slow

@@ -1,9 +1,10 @@
 """RAFT: two networks that share their layers, one training loop, and one kind of weights.
 
 - The paper's recipe: `pair_samples.py` cuts tiles, `paper_network.py` is the network, and
-  `pair_maps.py` applies it.
+  `pair_flow.py` and `pair_maps.py` apply it. `any_network.py` lets any other take its place.
 - The joint recipe (`joint_recipe.py`): `joint_labels.py` takes frames and labels from the stack,
   `joint_costs.py` correlates the frames, `joint_network.py` is the network, `joint_training.py`
   draws its tiles, and `joint_prediction.py` makes the map.
-- Both: `layers.py`, `training.py` with the loop and the loss, `optimiser.py` and `weights.py`.
+- Both: `layers.py`, `weights.py`, and the loop of `training.py` with `batches.py`, `passes.py`,
+  `loss.py`, `optimiser.py` and `checkpoints.py`. `graphs.py` speeds it up on a GPU.
 """

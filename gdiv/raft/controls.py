@@ -8,13 +8,14 @@ import torch
 from gdiv.pixels.arrays import Image
 from gdiv.pixels.cells import CELL, distance_from
 from gdiv.pixels.splines import displace
+from gdiv.raft.any_network import find_device, run_on_pairs
+from gdiv.raft.device import on_fastest_device
 from gdiv.raft.joint_costs import Frames
 from gdiv.raft.joint_labels import Labels
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.joint_prediction import read_frames
 from gdiv.raft.joint_training import KEPT_COSTS, choose_sample
 from gdiv.raft.pair_samples import Sample
-from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
 
 #: Number of samples predicted at once, which takes two thirds of the time of one by one.
@@ -28,7 +29,7 @@ CONTROLLED = 0.25
 CONTEXT = 48
 
 
-def control_on_tiles(network: Raft, samples: Sequence[Sample]) -> dict[str, float]:
+def control_on_tiles(network: torch.nn.Module, samples: Sequence[Sample]) -> dict[str, float]:
     """Find the share of the motion in the samples as they are, and in changed ones.
 
     A network that remembers its glacier answers from the look of a place. It then finds motion in
@@ -36,8 +37,8 @@ def control_on_tiles(network: Raft, samples: Sequence[Sample]) -> dict[str, floa
 
     Parameters
     ----------
-    network : Raft
-        The trained network, on the CPU.
+    network : torch.nn.Module
+        The trained network of pairs. It runs on a GPU if there is one.
     samples : sequence of tuple
         Tiles of one size: two images ``(2, H, W)`` and their label ``(2, H, W)``.
 
@@ -50,6 +51,8 @@ def control_on_tiles(network: Raft, samples: Sequence[Sample]) -> dict[str, floa
     first, second = np.split(np.array([pair for pair, _ in samples]), 2, axis=1)
     labels = np.array([label for _, label in samples])
     known = np.isfinite(labels)
+    check_runnable(network)
+    network = on_fastest_device(network)
 
     def find_share(flows: Image) -> float:
         return float((flows * labels)[known].sum() / (labels[known] ** 2).sum())
@@ -65,14 +68,15 @@ def control_on_tiles(network: Raft, samples: Sequence[Sample]) -> dict[str, floa
 
 
 @torch.no_grad()
-def _predict_tiles(network: Raft, reference: Image, secondary: Image) -> Image:
+def _predict_tiles(network: torch.nn.Module, reference: Image, secondary: Image) -> Image:
     """Predict the flows of tiles ``(tiles, C, H, W)``, on the pixels that both images have."""
     pairs = torch.from_numpy(np.concatenate([reference, secondary], axis=1))
     pairs = torch.where(pairs.isfinite().all(1, keepdim=True), pairs, torch.nan)
     training = network.training
-    flows = [network.eval()(*batch.chunk(2, dim=1))[-1] for batch in pairs.split(BATCH)]
+    batches = pairs.to(find_device(network)).split(BATCH)
+    flows = [run_on_pairs(network.eval(), *batch.chunk(2, dim=1))[-1] for batch in batches]
     network.train(training)
-    return torch.cat(flows).numpy()
+    return torch.cat(flows).cpu().numpy()
 
 
 def control_network(labels: Labels, network: JointRaft) -> dict[str, float]:

@@ -11,12 +11,15 @@ from threading import RLock
 import torch
 
 from gdiv.base.errors import FixableError
+from gdiv.raft.any_network import find_device
 from gdiv.raft.paper_network import Raft
 
 #: Environment variable that overrides the choice of the device.
 DEVICE_VARIABLE = "GDIV_DEVICE"
 #: Side of the images of the trial step, pixels.
 TRIAL_SIDE = 64
+#: Share of the free memory of a GPU that the scenes and labels of one glacier may take.
+DATA_SHARE = 0.25
 _MPS = RLock()
 
 
@@ -66,7 +69,7 @@ def one_thread() -> Iterator[None]:
 
 def on_fastest_device[Module: torch.nn.Module](network: Module) -> Module:
     """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
-    if not next(network.parameters()).is_cpu or (device := choose_device()) == "cpu":
+    if find_device(network).type != "cpu" or (device := choose_device()) == "cpu":
         return network
     return deepcopy(network).to(device)
 
@@ -80,6 +83,14 @@ def _trial_step(device: str) -> None:
     with torch.enable_grad():
         network(*images)[-1].sum().backward()
     getattr(torch, device).synchronize()  # a GPU reports its errors late
+
+
+def has_room(device: str, size: int) -> bool:
+    """Check whether a device is an NVIDIA GPU that can spare `size` bytes for training data."""
+    if torch.device(device).type != "cuda":
+        return False
+    free, _ = torch.cuda.mem_get_info(device)
+    return size < DATA_SHARE * free
 
 
 def supports_bfloat16(device: str | torch.device) -> bool:

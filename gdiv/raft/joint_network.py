@@ -264,7 +264,8 @@ def sum_windows(
 ) -> Iterator[tuple[Tensor, Tensor]]:
     """Sum the planes of each volume in Gaussian windows around a flow, with their first moments."""
     distance = centred(volumes[0].shape[-1], flow) - flow[..., None, None]
-    weights = gaussian(distance / flow.new_tensor(sigmas)[:, None])
+    # A tensor of the sigmas would have to be copied to the GPU, which a graph cannot record.
+    weights = gaussian(torch.cat([distance / sigma for sigma in sigmas], -2))
     right, down = weights.unbind(3)
     lever_right, lever_down = (weights * distance).unbind(3)
     both_down = torch.cat([down, lever_down], 3)

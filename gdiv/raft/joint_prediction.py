@@ -203,7 +203,10 @@ def _run(network: JointRaft, costs: Costs) -> Flow:
     with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
         network = on_fastest_device(network)
         batch = Costs._make(each[None] for each in costs).to(network.trust.weight.device)
-        return np.asarray(network(batch)[-1][0].cpu())
+        flow = np.asarray(network(batch)[-1][0].cpu())
+    if not np.isfinite(flow).all():  # the map would show the stack's vectors in these places
+        raise ValueError("the network predicts NaN or infinite flows; train a new one")
+    return flow
 
 
 def _replace(velocity: xr.Dataset, name: str, values: Variable) -> None:

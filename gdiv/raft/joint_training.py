@@ -1,8 +1,10 @@
 """Train the joint RAFT on tiles of the ice that the stack trusts."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from copy import deepcopy
+from os import PathLike
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -16,7 +18,9 @@ from gdiv.pixels.cells import PATCH, pool
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames
 from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import FINE_STEP, Costs, JointRaft, Volume, cut_cells
-from gdiv.raft.training import TrainConfig, Training, sequence_loss
+from gdiv.raft.loss import sequence_loss
+from gdiv.raft.training import TrainConfig, Training
+from gdiv.raft.weights import check_runnable, load_weights
 
 #: Steps, tiles per step, learning rate, and weight of a refinement relative to the next. Chosen on
 #: whole maps; twice the steps gain less than another seed changes.
@@ -38,15 +42,15 @@ SHIFTED, MAX_SHIFT = 0.15, 3
 
 
 class JointTraining(Training):
-    """The training of a joint RAFT on one glacier, as a loop over batches of costs and labels.
+    """The training of a joint RAFT, as a loop over batches of costs and labels.
 
     The network learns from the ice that the stack trusts, and of a large glacier from a sample
     that ranges from its slowest to its fastest ice.
 
     Parameters
     ----------
-    labels : Labels
-        From `gdiv.label_frames`.
+    labels : Labels or list of Labels
+        From `gdiv.label_frames`. With a list, the steps take the glaciers in turn.
     checkpoint : path, optional
         File from which an interrupted training resumes. A finished training removes it.
     steps : int, optional
@@ -57,12 +61,14 @@ class JointTraining(Training):
         Device to train on; by default a GPU if there is one.
     title : str, optional
         Title of the progress bar; empty for none.
+    network : torch.nn.Module or path, optional
+        A joint RAFT, or its file from `gdiv.save_weights`, of which a copy is trained. By default
+        the weights are random, and find no motion before the first step.
 
     Attributes
     ----------
     network : torch.nn.Module
-        It starts from random weights, and finds no motion before the first step. After the loop,
-        pass it to `gdiv.predict_frames` and `gdiv.save_weights`.
+        After the loop, pass it to `gdiv.predict_frames` and `gdiv.save_weights`.
     history : list of dict
         The ``loss`` and the ``validation`` in pixels at ten of the steps. The validation tiles lie
         all over the ice, and are learned too.
@@ -84,29 +90,31 @@ class JointTraining(Training):
 
     def __init__(
         self,
-        labels: Labels,
+        labels: Labels | Sequence[Labels],
         checkpoint: str | Path | None = None,
         steps: int = STEPS,
         seed: int = 0,
         device: str | None = None,
         title: str = "Training RAFT",
+        *,
+        network: JointRaft | str | Path | None = None,
     ):
-        if not isinstance(labels, Labels):
-            raise TypeError(
-                f"labels must come from gdiv.label_frames, got a {type(labels).__name__}"
-            )
+        glaciers = list(labels) if isinstance(labels, list | tuple) else [labels]
+        for each in glaciers or [labels]:
+            if not isinstance(each, Labels):
+                raise TypeError(
+                    f"labels must come from gdiv.label_frames, got a {type(each).__name__}"
+                )
         if steps < 1:
             raise ValueError(f"the training needs at least one step, got steps={steps}")
-        sample = choose_sample(labels)
-        tiles = Tiles(sample.read(labels), sample.reach, seed)
-        with torch.random.fork_rng(devices=[]):
-            torch.default_generator.manual_seed(seed)
-            network = JointRaft()
+        initial = _make_initial_network(network, seed)
+        tiles = [_cut_tiles(each, seed) for each in glaciers]
         every = max(steps // VALIDATIONS, 1)
         config = TrainConfig(steps, BATCH, RATE, seed=seed, validate_every=every)
-        shown = tiles.spread(MONITORED)
+        shown = [tile for each in tiles for tile in each.spread(max(MONITORED // len(tiles), 1))]
+        draws = [each.draw for each in tiles]
         super().__init__(
-            network, tiles.draw, config, checkpoint, validation=shown, device=device, title=title
+            initial, draws, config, checkpoint, validation=shown, device=device, title=title
         )
 
     def loss(self, flows: list[torch.Tensor], target: torch.Tensor) -> torch.Tensor:
@@ -135,6 +143,26 @@ class JointTraining(Training):
         for costs, target in self:
             self.update(self.loss(self.predict(costs), target))
         return self.network
+
+
+def _make_initial_network(given: JointRaft | str | Path | None, seed: int) -> JointRaft:
+    if given is None:
+        with torch.random.fork_rng(devices=[]):
+            torch.default_generator.manual_seed(seed)
+            return JointRaft()
+    network = load_weights(given)[0] if isinstance(given, str | PathLike) else deepcopy(given)
+    check_runnable(network)
+    if not isinstance(network, JointRaft):
+        raise TypeError(
+            f"network must be a joint RAFT or the path of its weights, got a "
+            f"{type(network).__name__}; gdiv.Training trains a network of pairs"
+        )
+    return network
+
+
+def _cut_tiles(labels: Any, seed: int) -> "Tiles":
+    sample = choose_sample(labels)
+    return Tiles(sample.read(labels), sample.reach, seed)
 
 
 class Square(NamedTuple):

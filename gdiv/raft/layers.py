@@ -122,7 +122,8 @@ class Update(nn.Module):
         with torch.autocast(flow.device.type, enabled=False):
             flow_features = self.flow(flow)
         motion = self.motion(torch.cat([self.costs(costs), flow_features], dim=1))
-        state = self._recur(state, context, torch.cat([motion, flow], dim=1))
+        inputs = torch.cat([motion, flow.to(motion.dtype)], dim=1)
+        state = self._recur(state, context, inputs)
         return state, flow + self.head(state).float()
 
     def _recur(

@@ -1,18 +1,11 @@
-"""The optimiser of both networks, and the checkpoint from which it resumes."""
+"""The optimiser of all networks."""
 
-import json
-import warnings
 from collections.abc import Iterable
-from pathlib import Path
 from typing import Any
 
 import torch
-from safetensors import safe_open
-from safetensors.torch import load
 
-from gdiv.base.formats import FORMAT_KEY, check_format
-from gdiv.base.safe_writing import free_name
-from gdiv.raft.weights import write_tensors
+from gdiv.raft.graphs import Replayed, Tensors
 
 #: Momentum of Muon.
 MOMENTUM = 0.9
@@ -36,22 +29,27 @@ class Muon(torch.optim.AdamW):
 
     def __init__(self, params: Iterable[torch.Tensor], lr: float, weight_decay: float):
         super().__init__(params, lr=lr, weight_decay=weight_decay, foreach=True)
+        self._orthogonalise = Replayed(_orthogonalise_all)
 
     @torch.no_grad()
     def step(self, closure: Any = None) -> Any:
         """Update all weights that have a gradient; a closure is not supported."""
         for group in self.param_groups:
-            for weight in filter(_is_hidden, group["params"]):
-                state = self.state[weight]
-                if not state:  # AdamW expects a step in each state that it loads
-                    state.update(step=torch.zeros(()), exp_avg=torch.zeros_like(weight))
-                state["exp_avg"].lerp_(weight.grad, 1 - MOMENTUM)
-                nesterov = weight.grad.lerp(state["exp_avg"], MOMENTUM)
-                update = _orthogonalise(nesterov.flatten(1)).reshape(weight.shape)
-                weight.mul_(1 - group["lr"] * group["weight_decay"])
-                weight.add_(update, alpha=-group["lr"] * UPDATE_SIZE)
-                weight.grad = None  # so that AdamW skips it
+            if hidden := list(filter(_is_hidden, group["params"])):
+                self._update(hidden, group["lr"], group["weight_decay"])
         return super().step()
+
+    def _update(self, weights: list[torch.Tensor], rate: float, decay: float) -> None:
+        gradients: list[Any] = [weight.grad for weight in weights]
+        for weight in weights:
+            if not self.state[weight]:  # AdamW expects a step in each state that it loads
+                self.state[weight].update(step=torch.zeros(()), exp_avg=torch.zeros_like(weight))
+            weight.grad = None  # so that AdamW skips it
+        momenta = [self.state[weight]["exp_avg"] for weight in weights]
+        torch._foreach_lerp_(momenta, gradients, 1 - MOMENTUM)
+        nesterov = torch._foreach_lerp(gradients, momenta, MOMENTUM)
+        torch._foreach_mul_(weights, 1 - rate * decay)
+        torch._foreach_add_(weights, list(self._orthogonalise(nesterov)), alpha=-rate * UPDATE_SIZE)
 
 
 def _is_hidden(weight: torch.Tensor) -> bool:
@@ -60,63 +58,26 @@ def _is_hidden(weight: torch.Tensor) -> bool:
     return weight.shape[0] > FEW_OUTPUTS and weight.shape[1] > FEW_INPUTS
 
 
-def _orthogonalise(matrix: torch.Tensor) -> torch.Tensor:
-    """Make the singular values of a matrix about equal, with elements of about unit size."""
-    rows, columns = matrix.shape
+def _orthogonalise_all(kernels: Tensors) -> Tensors:
+    """Orthogonalise the kernels of convolutions; those of one shape form a batch."""
+    updates = [torch.empty_like(kernel) for kernel in kernels]  # in the same order of memory
+    for shape in dict.fromkeys(kernel.shape for kernel in kernels):
+        alike = [index for index, kernel in enumerate(kernels) if kernel.shape == shape]
+        matrices = torch.stack([kernels[index] for index in alike]).flatten(2)
+        for index, matrix in zip(alike, _orthogonalise(matrices), strict=True):
+            updates[index].copy_(matrix.reshape(shape))
+    return updates
+
+
+def _orthogonalise(matrices: torch.Tensor) -> torch.Tensor:
+    """Make the singular values of each matrix about equal, with elements of about unit size."""
+    _, rows, columns = matrices.shape
     if rows > columns:
-        return _orthogonalise(matrix.T).T
+        return _orthogonalise(matrices.mT).mT
     linear, cubic, quintic = COEFFICIENTS
-    matrix = matrix / matrix.norm().clamp(min=1e-12)
+    matrices = matrices / matrices.norm(dim=(1, 2), keepdim=True).clamp(min=1e-12)
     for _ in range(ITERATIONS):
-        gram = matrix @ matrix.T
-        polynomial = torch.addmm(gram, gram, gram, beta=cubic, alpha=quintic)
-        matrix = torch.addmm(matrix, polynomial, matrix, beta=linear)
-    return matrix * float(columns**0.5)
-
-
-def write_checkpoint(
-    path: Path, network: torch.nn.Module, optimiser: Muon, progress: dict[str, Any]
-) -> None:
-    """Write the weights, the state of the optimiser, and a record of the `progress`."""
-    tensors = {f"network.{name}": value for name, value in network.state_dict().items()}
-    for index, state in optimiser.state_dict()["state"].items():
-        tensors |= {f"optimiser.{index}.{name}": value for name, value in state.items()}
-    write_tensors(path, tensors, {"run": json.dumps(progress)})
-
-
-def read_progress(path: Path) -> dict[str, Any]:
-    """Read the record of a checkpoint; that of an earlier release is empty."""
-    try:
-        with safe_open(path, "pt") as file:
-            metadata = file.metadata()
-        progress = {} if "history" in metadata and metadata["run"] else json.loads(metadata["run"])
-    except Exception as error:  # a folder, other tensors, or no safetensors at all
-        raise ValueError(f"{path} is not the checkpoint of a training; use another file") from error
-    check_format(metadata.get(FORMAT_KEY), path)
-    return dict(progress)
-
-
-def load_checkpoint(path: Path, network: torch.nn.Module, optimiser: Muon) -> None:
-    """Put the tensors of a checkpoint into a network and its optimiser, on their device."""
-    weights, state = {}, optimiser.state_dict()
-    # Tensors that are mapped from the file would keep Windows from replacing it.
-    for key, value in load(path.read_bytes()).items():
-        owner, name = key.split(".", maxsplit=1)
-        if owner == "network":
-            weights[name] = value
-        else:
-            index, name = name.split(".")
-            state["state"].setdefault(int(index), {})[name] = value
-    network.load_state_dict(weights)
-    optimiser.load_state_dict(state)
-
-
-def set_aside(path: Path) -> None:
-    """Keep the checkpoint of another training under another name, with a warning."""
-    kept = free_name(path.with_stem(f"{path.stem}-replaced"))
-    path.rename(kept)
-    warnings.warn(
-        f"{path.name} is from another run (other settings, initial weights, samples, loss or "
-        f"release) and is kept as {kept.name}; the training starts again",
-        stacklevel=3,
-    )
+        gram = matrices @ matrices.mT
+        polynomial = torch.baddbmm(gram, gram, gram, beta=cubic, alpha=quintic)
+        matrices = torch.baddbmm(matrices, polynomial, matrices, beta=linear)
+    return matrices * float(columns**0.5)

@@ -1,29 +1,29 @@
-"""Apply the paper's RAFT: to two images, to chosen pairs, or to any cube."""
+"""Apply a network of pairs to chosen pairs, or to any cube."""
 
 import warnings
-from collections.abc import Callable
-from functools import partial
+from copy import deepcopy
+from threading import Lock
 
 import numpy as np
 import pandas as pd
 import torch
 import xarray as xr
 
-from gdiv.base.conventions import DAYS_PER_YEAR, MAX_BRIGHTNESS
+from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN
-from gdiv.base.parallel import showing_progress, without_nested_threads
+from gdiv.base.parallel import showing_progress
 from gdiv.catalog import Chain, read_stored_chain
 from gdiv.paper.procedure import (
     MIN_SIDE,
     average_pairs,
-    block_windows,
     match_pairs,
     prepare_images,
     screen_pairs,
 )
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
+from gdiv.raft.pair_flow import MIN_TILE, TILE, evaluate_flow
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
 from gdiv.scenes.own_cube import restore_order, standardise_cube
@@ -33,20 +33,6 @@ from gdiv.scenes.sensors import find_band
 from gdiv.stack.product import find_latitude, with_crs_of
 from gdiv.stack.screening import ScreenedCube
 
-#: Side of a block and of its halo, pixels. The memory of the costs grows with the fourth power of
-#: the side.
-BLOCK = 128, 32
-#: The same for a network without `cosines`, such as ``paper``, which has larger cells and sees far.
-WIDE_BLOCK = 640, 128
-#: The halo of a tile is an eighth of its side, in multiples of this many pixels.
-TILE_HALO = 16
-#: Pixels without data that are kept around the data of a block; a multiple of every stride.
-RIM = 8
-
-#: Side of the paper's tiles, pixels.
-TILE = 256
-#: Least side of the tiles that are mapped; smaller ones are mostly halo.
-MIN_TILE = 128
 #: Pairs that are screened and matched at most; the paper's profiles have 12 to 170.
 MAX_PAIRS = 60
 #: A clear scene has data on this share of the ice that the best scene shows.
@@ -64,117 +50,8 @@ CAUTION = (
 )
 
 
-@torch.inference_mode()
-def predict_flow(
-    network: Raft,
-    reference: Image,
-    secondary: Image,
-    tile: int | None = None,
-) -> Flow:
-    """Predict the displacement between two images.
-
-    Parameters
-    ----------
-    network : Raft
-        Network, on any device. It is evaluated and then returned to its previous mode.
-    reference, secondary : ndarray, shape (H, W) or (C, H, W)
-        Brightness on any scale. NaN and values of 1e15 or more are no data.
-    tile : int, optional
-        Predict overlapping tiles of about this side, in pixels, and blend them. Give the
-        side of the training tiles for a network with instance normalisation.
-
-    Returns
-    -------
-    ndarray, shape (2, H, W)
-        Displacement from the reference to the secondary in pixels, along columns and along rows.
-        It is finite everywhere, and arbitrary where an image has no data.
-
-    Raises
-    ------
-    ValueError
-        If the shapes differ, the images do not have as many bands as the network takes, or
-        gdiv no longer has the layers of the network.
-    """
-    check_runnable(network)
-    numbers = (np.asanyarray(image, np.float32) for image in (reference, secondary))
-    images = np.stack([np.ma.filled(image, np.nan) for image in numbers])
-    channels = network.config.channels
-    if (images.shape[1:-2] or (1,)) != (channels,):
-        raise ValueError(
-            f"the network takes images ({channels}, H, W), got shape {images.shape[1:]}; "
-            f"select its bands, and predict one pair at a time"
-        )
-    images = np.where(np.abs(images) < MAX_BRIGHTNESS, images, np.float32(np.nan))
-    training = network.training
-    predict = partial(_predict_block, network.eval())
-    block, halo = BLOCK if network.config.cosines else WIDE_BLOCK
-    if tile is not None:
-        halo = TILE_HALO * max(tile // (8 * TILE_HALO), 1)
-        block = max(tile - 2 * halo, TILE_HALO) // 8 * 8
-    torch.get_num_threads()  # the first call of PyTorch in a thread would undo the limit
-    with without_nested_threads():
-        flow = blend_blocks(predict, images[0], images[1], block, halo)
-    network.train(training)
-    return flow
-
-
-def _predict_block(network: Raft, reference: Image, secondary: Image) -> Flow:
-    """Flow between two images of at most 1.5 blocks a side, as in `predict_flow`."""
-    flow = np.zeros((2, *reference.shape[-2:]), np.float32)
-    if np.isnan(reference).all():  # as in most tiles of a masked scene
-        return flow
-    # Features that are centred locally do not depend on the size of the image.
-    window = _around_data(reference, secondary) if network.config.cosines else np.s_[:, :]
-    device = next(network.parameters()).device
-    pair = []
-    for image in (reference, secondary):
-        bands = np.ascontiguousarray(image[..., *window])
-        pair.append(torch.from_numpy(bands.reshape(1, -1, *bands.shape[-2:])).to(device))
-    flow[:, *window] = network(*pair)[-1][0].cpu().numpy()
-    return flow
-
-
-def _around_data(reference: Image, secondary: Image) -> tuple[slice, ...]:
-    """Find the rectangle in which either image has data; it begins with a whole cell."""
-    *_, rows, columns = np.nonzero(np.isfinite(reference) | np.isfinite(secondary))
-    return tuple(
-        slice(max(int(each.min()) // RIM - 1, 0) * RIM, each.max() + 1 + RIM)
-        for each in (rows, columns)
-    )
-
-
-def blend_blocks(
-    predict: Callable[[Image, Image], Flow],
-    reference: Image,
-    secondary: Image,
-    block: int,
-    halo: int,
-) -> Flow:
-    """Predict a flow block by block, and fade between the blocks across their halos.
-
-    A network that compares or normalises its whole input gives each block another answer, however
-    deep the halo is. Blocks that were only cut would leave seams.
-    """
-    weights = np.zeros(reference.shape[-2:], np.float32)
-    total = np.zeros((2, *weights.shape), np.float32)
-    for window in block_windows(weights.shape, block, halo):
-        rows, columns = window.outer
-        flow = predict(reference[..., rows, columns], secondary[..., rows, columns])
-        weight = np.outer(*(_fade(length, 2 * halo) for length in flow.shape[1:]))
-        total[:, rows, columns] += weight * flow
-        weights[rows, columns] += weight
-    return total / weights
-
-
-def _fade(length: int, overlap: int) -> Image:
-    """Make weights that rise smoothly from both ends; two that overlap add up to one."""
-    positions = np.arange(length, dtype=np.float32) + 0.5
-    from_end = np.minimum(positions, length - positions).clip(max=overlap)
-    return np.sin(np.pi / 2 * from_end / overlap) ** 2
-
-
 def map_with_pairs(
-    cube: xr.Dataset | xr.DataArray, masks: Masks | None, network: Raft
+    cube: xr.Dataset | xr.DataArray, masks: Masks | None, network: torch.nn.Module
 ) -> xr.Dataset:
     """Map any cube as `gdiv.average_pairs` does, without errors or flags.
 
@@ -255,7 +132,7 @@ def predict_pairs(
     images: xr.Dataset,
     pairs: pd.DataFrame,
     chain: Chain,
-    network: Raft,
+    network: torch.nn.Module,
     tile: int = TILE,
     within: Mask | None = None,
 ) -> xr.Dataset:
@@ -265,11 +142,11 @@ def predict_pairs(
     ----------
     images, pairs, chain : xarray.Dataset, pandas.DataFrame, gdiv.catalog.Chain
         As in `gdiv.label_pairs`.
-    network : Raft
-        The trained network. It matches on a GPU where there is one.
+    network : torch.nn.Module
+        Any trained network of pairs. It matches on a GPU where there is one.
     tile : int, optional
-        Side of its training tiles, in pixels. A network that normalises its features over the
-        whole input, as the preset ``paper`` does, is given tiles of this size, or of 128.
+        Side of its training tiles, in pixels. The preset ``paper``, which normalises its features
+        over the whole input, and a network of your own are given tiles of this size, or of 128.
     within : ndarray of bool, shape (H, W), optional
         Match only these pixels; the others get no vector.
 
@@ -279,11 +156,25 @@ def predict_pairs(
         As from `gdiv.label_pairs`.
     """
     check_runnable(network)
-    predict = partial(_predict, network, max(tile, MIN_TILE) if network.config.norm else None)
-    return match_pairs(images, pairs, chain, predict, within).assign_attrs(matcher="paper-raft")
+    needs_tiles = not isinstance(network, Raft) or network.config.norm
+    matcher = _Matcher(deepcopy(network).eval(), max(tile, MIN_TILE) if needs_tiles else None)
+    return match_pairs(images, pairs, chain, matcher, within).assign_attrs(matcher="paper-raft")
 
 
-def _predict(network: Raft, tile: int | None, reference: Image, secondary: Image) -> Flow:
-    """Predict within a task, since only the worker that runs it can choose its device."""
-    with one_thread_on_mps():
-        return predict_flow(on_fastest_device(network), reference, secondary, tile)
+class _Matcher:
+    """Predicts within Dask's tasks, since only the worker that runs one can choose its device."""
+
+    def __init__(self, network: torch.nn.Module, tile: int | None) -> None:
+        self._network, self._tile = network, tile
+        self._on_device: torch.nn.Module | None = None
+        self._lock = Lock()
+
+    def __reduce__(self) -> tuple[type, tuple[torch.nn.Module, int | None]]:
+        return _Matcher, (self._network, self._tile)
+
+    def __call__(self, reference: Image, secondary: Image) -> Flow:
+        with one_thread_on_mps():
+            with self._lock:
+                if self._on_device is None:
+                    self._on_device = on_fastest_device(self._network)
+            return evaluate_flow(self._on_device, reference, secondary, self._tile)

@@ -12,10 +12,11 @@ A tile is an index; its pixels are cut on demand, and its vectors turn with them
 import itertools
 import warnings
 from collections.abc import Sequence
+from copy import copy
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cache
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import torch
@@ -27,6 +28,7 @@ from gdiv.base.errors import InputError
 from gdiv.base.formats import STATED_CHAIN, with_scene_ids
 from gdiv.catalog import Chain
 from gdiv.pixels.arrays import Flow, Image, Layers, Mask
+from gdiv.raft.device import has_room
 
 SETS = ("train", "validation", "test")
 #: Fraction held out for test, and fraction of the remainder held out for validation. A random split
@@ -127,9 +129,9 @@ def cut_tiles(
 class Samples:
     """Tiles as pairs and flows, which are cut on demand."""
 
-    images: Layers  # float32 (scene, H, W) or (scene, C, H, W)
+    images: Any  # float32 array or tensor, (scene, H, W) or (scene, C, H, W)
     scenes: Sequence[tuple[int, int]]  # the two of each pair
-    labels: Layers  # (pair, 2, H, W), pixels; NaN where nothing should be learned
+    labels: Any  # (pair, 2, H, W), pixels; NaN where nothing should be learned
     tiles: list[Tile]
     size: int  # side of a tile, pixels
     margin: int  # pixels without labels, in which a network can match ice that leaves the tile
@@ -163,17 +165,17 @@ class Samples:
         if right or down:
             # With a mask of its own, each image would give the shift away.
             pair = torch.where(pair.isfinite().all(0), pair, torch.nan)
-            flow = flow + flow.new_tensor([right, down]).view(2, 1, 1)
+            flow = torch.stack([flow[0] + right, flow[1] + down])
         return rotate(pair, flow, tile.turns, mirrored)
 
-    def _crop(self, layers: Layers, tile: Tile, margin: int = 0) -> torch.Tensor:
+    def _crop(self, layers: Layers | torch.Tensor, tile: Tile, margin: int = 0) -> torch.Tensor:
         """The window of a tile with a margin; NaN outside the frame."""
         height, width = layers.shape[-2:]
         end = self.size + margin
         # Negative padding crops.
         across = margin - tile.column, tile.column + end - width
         down = margin - tile.row, tile.row + end - height
-        return F.pad(torch.from_numpy(layers), (*across, *down), value=torch.nan)
+        return F.pad(torch.as_tensor(layers), (*across, *down), value=torch.nan)
 
 
 @dataclass(eq=False, repr=False)
@@ -193,6 +195,15 @@ class MovingSamples(Samples):
             return float(np.nansum(length * self.reliable[pair, rows, columns] + MIN_WEIGHT))
 
         self._cumulative_weights = np.cumsum([weigh(*tile[:3]) for tile in self.tiles])
+
+    def to(self, device: str) -> Self:
+        """Copy the scenes and the labels to a GPU, which then cuts the tiles, if it has room."""
+        if not has_room(device, self.images.nbytes + self.labels.nbytes):
+            return self
+        moved = copy(self)
+        moved.images = torch.as_tensor(self.images, device=device)
+        moved.labels = torch.as_tensor(self.labels, device=device)
+        return moved
 
     def draw(self, numbers: Sequence[int]) -> tuple[torch.Tensor, torch.Tensor]:
         """Draw a batch at random; it depends only on the numbers and the seed."""
@@ -216,7 +227,7 @@ def rotate(
     """
     if mirrored:
         pair = pair.flip(-1)
-        flow = flow.flip(-1) * flow.new_tensor([-1, 1]).view(2, 1, 1)
+        flow = torch.stack([-flow[0], flow[1]]).flip(-1)
     pair = torch.rot90(pair, turns, dims=(1, 2))
     flow = torch.rot90(flow, turns, dims=(1, 2))
     for _ in range(turns % 4):

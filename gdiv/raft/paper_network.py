@@ -115,8 +115,16 @@ class Encoder(nn.Sequential):
 
 
 def _normalisation(channels: int, norm: bool) -> nn.Module:
-    """Instance normalisation; unlike ``InstanceNorm2d``, it keeps channels last in memory."""
-    return nn.GroupNorm(channels, channels, affine=False) if norm else nn.Identity()
+    return _InstanceNorm(channels, channels, affine=False) if norm else nn.Identity()
+
+
+class _InstanceNorm(nn.GroupNorm):
+    """Instance normalisation; unlike ``InstanceNorm2d``, it keeps channels last on a CPU."""
+
+    def forward(self, input: torch.Tensor) -> torch.Tensor:
+        # Autocast would convert these largest of all activations to float32.
+        with torch.autocast(input.device.type, enabled=False):
+            return super().forward(input)
 
 
 class _Residual(nn.Module):
@@ -152,10 +160,15 @@ class AllPairsCosts:
     """
 
     def __init__(self, first: torch.Tensor, second: torch.Tensor, radius: int, levels: int):
-        self.radius = radius
         batch, features, rows, columns = first.shape
+        positions = _positions(rows, columns, first.device)
         #: Position of zero displacement on the plane of each cell, ``(B, 2, h, w)``.
-        self.origin = _positions(rows, columns, first.device).expand(batch, -1, -1, -1)
+        self.origin = positions.expand(batch, -1, -1, -1)
+        # In `grid_sample`, the edges of a plane lie at -1 and 1, whatever its level.
+        self._cell = 2 / (positions[0, :, -1, -1] + 1)
+        side = 2 * radius + 1
+        window = (_positions(side, side, first.device) - radius).movedim(1, -1) * self._cell
+        self._windows = [2**level * window for level in range(levels)]
         first = first / features**0.5
         # From fine to coarse, each ``(B h w, 1, h / 2^level, w / 2^level)``.
         self.planes: list[torch.Tensor] = []
@@ -168,16 +181,14 @@ class AllPairsCosts:
     def lookup(self, flow: torch.Tensor) -> torch.Tensor:
         """Read ``(B, planes (2 radius + 1)^2, h, w)`` around a flow in cells; zero off a plane."""
         batch, _, rows, columns = flow.shape
-        center = (flow.float() + self.origin).permute(0, 2, 3, 1).reshape(-1, 2, 1, 1)
-        side = 2 * self.radius + 1
-        window = _positions(side, side, flow.device) - self.radius
-        costs = []
-        for level, plane in enumerate(self.planes):
-            # Average pooling moves the centres of cells: position p of the finest plane is
-            # (p + 0.5) / 2^level - 0.5 of a coarser one.
-            coarse_center = center / 2**level + (0.5 / 2**level - 0.5)
-            window_costs = _sample(plane, coarse_center, window)
-            costs.append(window_costs.view(batch, rows, columns, -1))
+        cells = (flow.float() + self.origin).movedim(1, -1).reshape(-1, 1, 1, 2)
+        centres = (cells + 0.5) * self._cell - 1
+        costs = [
+            F.grid_sample(plane, centres + window, align_corners=False).view(
+                batch, rows, columns, -1
+            )
+            for plane, window in zip(self.planes, self._windows, strict=True)
+        ]
         return torch.cat(costs, dim=-1).permute(0, 3, 1, 2)
 
 
@@ -315,12 +326,3 @@ def _positions(height: int, width: int, device: torch.device) -> torch.Tensor:
     """Column and row of each pixel, float32 ``(1, 2, H, W)``."""
     axes = (torch.arange(side, device=device, dtype=torch.float32) for side in (width, height))
     return torch.stack(torch.meshgrid(*axes, indexing="xy"))[None]
-
-
-def _sample(images: torch.Tensor, points: torch.Tensor, offset: torch.Tensor) -> torch.Tensor:
-    """Sample ``(B, C, H, W)`` bilinearly at points plus an offset; zero beyond the frame."""
-    size = torch.tensor([images.shape[3], images.shape[2]], device=points.device).view(2, 1, 1)
-    # In torch, the frame's edges are at -1 and 1. Pixel p has its centre at p + 0.5 pixels. The
-    # offset is scaled apart, so that adding an integer to a fraction loses no precision.
-    normalised = (2 * points + 1) / size - 1 + 2 * offset / size
-    return F.grid_sample(images, normalised.movedim(1, -1), align_corners=False)

@@ -1,4 +1,4 @@
-"""The training loop of both networks.
+"""The training loop of all networks.
 
 A caller steps through it::
 
@@ -7,40 +7,48 @@ A caller steps through it::
         flows = training.predict(inputs)
         training.update(sequence_loss(flows, target))
 
-The inputs of the paper's RAFT are images ``(B, 2 C, H, W)``: the bands of the reference and then of
-the secondary, NaN no data. Those of the joint RAFT are its `Costs`. A target is a flow
+The inputs of a network of pairs are images ``(B, 2 C, H, W)``: the bands of the reference and then
+of the secondary, NaN no data. Those of the joint RAFT are its `Costs`. A target is a flow
 ``(B, 2, H, W)`` in pixels, NaN where it is unknown.
+
+A usual step never waits for the GPU. Its numbers go into a log on the device, which is read for a
+validation, for a checkpoint, and now and then to look for NaN.
 """
 
 import math
 import sys
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from copy import deepcopy
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import torch
 from torch.utils.data import default_collate
 from tqdm import tqdm
 
+from gdiv.base.errors import FixableError
 from gdiv.base.files import expand_home
-from gdiv.pixels.arrays import Series
+from gdiv.raft import checkpoints
+from gdiv.raft.any_network import name_layers
+from gdiv.raft.batches import Batch, Batches, Draw, check_batches
 from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
-from gdiv.raft.optimiser import Muon, load_checkpoint, read_progress, set_aside, write_checkpoint
+from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.optimiser import Muon
+from gdiv.raft.paper_network import Raft
+from gdiv.raft.passes import Passes
 from gdiv.raft.weights import check_runnable
 
-#: Offset between the first samples of consecutive seeds; larger than any run.
-SEED_STRIDE = 10**9
 #: The learning rate warms up over one in this many steps, as in RAFT (Teed and Deng 2020).
 WARM_UP = 20
 #: Maximum time between checkpoints, which is the work that an interruption loses, seconds.
 CHECKPOINT_SECONDS = 20.0
-#: Relative differences that another processor can cause: in sums of samples, and in a loss.
-SUM_ROUNDING, LOSS_ROUNDING = 1e-5, 1e-3
+#: Steps between two looks for a loss or a gradient that is not finite.
+CHECK_EVERY = 50
+#: Relative difference of a loss that the rounding of another processor can cause.
+LOSS_ROUNDING = 1e-3
 #: Largest learning rate of each preset of the paper's RAFT, chosen on synthetic twins.
 RATES = {"narrow": 2e-3, "paper": 5e-4}
 #: Points of a learning curve.
@@ -48,8 +56,12 @@ VALIDATIONS = 25
 #: Product of the weights and the pixels of a batch below which more threads only wait for each
 #: other. The trainings of the demo are five times smaller.
 SMALL_STEP = 1e10
-#: Inputs of a network, and their target.
-type Batch = tuple[Any, torch.Tensor]
+#: Columns of the log: the loss, the norm of its gradient, and the fingerprint of the batch.
+LOSS, NORM, SAMPLES = range(3)
+
+
+class DivergenceError(FixableError, FloatingPointError):
+    """The loss or its gradient is not finite."""
 
 
 @dataclass(frozen=True)
@@ -96,10 +108,12 @@ class Training:
     Parameters
     ----------
     network : torch.nn.Module
-        Either RAFT, with its initial weights, also when a training is resumed.
-    draw : callable
+        Any network that maps two images to a list of flows, with its initial weights, also when a
+        training is resumed.
+    draw : callable or list of callable
         Returns the inputs and the target of a batch from the numbers of its samples. It must be a
         pure function, so that a resumed training draws the same samples as an uninterrupted one.
+        With a list, such as one function for each glacier, the steps take them in turn.
     config : TrainConfig
         From `gdiv.training_config`.
     checkpoint : path, optional
@@ -128,12 +142,14 @@ class Training:
     ValueError
         If samples have the wrong form, the first batch has nothing to learn from, or `checkpoint`
         names a file of another kind.
+    FloatingPointError
+        In the loop, within 50 steps of a loss or a gradient that is NaN or infinite.
     """
 
     def __init__(
         self,
         network: torch.nn.Module,
-        draw: Callable[[Sequence[int]], Batch],
+        draw: Draw | Sequence[Draw],
         config: TrainConfig,
         checkpoint: str | Path | None = None,
         *,
@@ -142,25 +158,28 @@ class Training:
         title: str = "Training RAFT",
     ):
         check_runnable(network)
-        self._draw = draw
         self._config = config
-        self._validation = [default_collate([sample]) for sample in validation]
-        first = self._draw_batch(0)
-        _check_samples(network, first, self._validation)
-        weights = sum(each.numel() for each in network.parameters())
-        self._is_small = weights * first[1][:, 0].numel() < SMALL_STEP
-
         self._title = title
         self._device = device or choose_device()
-        self._bf16 = config.bf16 and supports_bfloat16(self._device)
+        self._batches = Batches(draw, config.batch, config.seed, self._device)
+        first = [self._batches.draw(step) for step in range(len(self._batches))]
+        shown = [default_collate([sample]) for sample in validation]
+        self._validation = [self._batches.to_device(batch) for batch in shown]
+        check_batches(network, first, self._validation)
+        weights = sum(each.numel() for each in network.parameters())
+        self._is_small = weights * first[0][1][:, 0].numel() < SMALL_STEP
+
         self._initial_weights = deepcopy(network.float().cpu().state_dict())
+        self._initial_generators = checkpoints.copy_generators(self._device)
         self.network = network.to(self._device)
+        bfloat16 = config.bf16 and supports_bfloat16(self._device)
+        self._passes = Passes(self.network, self._device, bfloat16)
         self._start()
         # Samples can state how their images were prepared, which every later use must repeat.
-        stated = getattr(getattr(draw, "__self__", None), "card", {})
-        vars(network)["card"] = getattr(network, "card", {}) | stated
+        vars(network)["card"] = getattr(network, "card", {}) | self._batches.card
 
         self._path = None if checkpoint is None else Path(expand_home(checkpoint))
+        self._caller = getattr(checkpoint, "caller", "")  # of a `KeptCheckpoint`
         if self._path is not None and self._path.exists():
             self._resume(self._path)
 
@@ -170,11 +189,12 @@ class Training:
         self._optimiser = Muon(self.network.parameters(), self._config.rate, self._config.decay)
         self.step = 0
         self.history: list[dict[str, float]] = []
-        self._losses: list[float] = []  # since the last validation
+        self._log = torch.zeros(self._config.steps, 3, dtype=torch.float32, device=self._device)
         self._seconds = 0.0
-        self._sums: Series = np.zeros(2)  # of all inputs and all targets so far
-        self._batch: Batch | None = None  # until its update
+        self._awaits_update = self._is_first_prediction = False
+        self._state_to_save: dict[str, torch.Tensor] = {}
         self._expected_loss: float | None = None
+        self._generators: dict[str, torch.Tensor] = {}  # to restore before the next step
 
     def __iter__(self) -> Iterator[Batch]:
         """Yield the batch of each remaining step, and validate between them."""
@@ -188,17 +208,34 @@ class Training:
         ):
             while self.step < steps:
                 began = time.process_time()
-                batch = self._batch = self._draw_batch(self.step)
-                yield self._to_device(batch)
-                if self._batch is batch:
+                yield self._begin_step()
+                if self._awaits_update:
                     raise RuntimeError("call training.update(loss) once for each batch")
                 self._seconds += time.process_time() - began
-                if self._losses and (self.step == steps or (every and self.step % every == 0)):
+                if self.step and (self.step == steps or (every and self.step % every == 0)):
                     self._validate()
+                elif self.step % CHECK_EVERY == 0:
+                    self._require_finite()
                 bar.update(self.step - bar.n)
+        self._passes.forget()
         self.network.cpu().eval()
-        if self._path is not None:
+        if self._path is not None and not self._caller:
             self._path.unlink(missing_ok=True)
+
+    def _begin_step(self) -> Batch:
+        """Draw the batch, and copy the state for a checkpoint before the user's loop changes it."""
+        batch = self._batches.draw(self.step)
+        if self._generators:
+            checkpoints.restore_generators(self._generators, self._device)
+            self._generators = {}
+        if self._path is not None:
+            self._log[self.step, SAMPLES] = _fingerprint_batch(batch)
+            if self._is_checkpoint_due():
+                self._require_finite()
+                self._state_to_save = checkpoints.copy_state(self.network, self._optimiser)
+                self._state_to_save |= checkpoints.copy_generators(self._device)
+        self._awaits_update = self._is_first_prediction = True
+        return batch
 
     def predict(self, inputs: Any) -> list[torch.Tensor]:
         """Run the network on a batch.
@@ -213,9 +250,11 @@ class Training:
         list of torch.Tensor, shape (B, 2, H, W)
             Flow after each refinement, in pixels.
         """
-        arguments = inputs.chunk(2, dim=1) if isinstance(inputs, torch.Tensor) else [inputs]
-        with torch.autocast(torch.device(self._device).type, torch.bfloat16, enabled=self._bf16):
-            return list(self.network(*arguments))
+        # A graph holds the activations of one prediction, so further ones of a step run without.
+        if self._is_first_prediction and torch.is_grad_enabled():
+            self._is_first_prediction = False
+            return self._passes.replay(inputs)
+        return self._passes.run(inputs)
 
     def update(self, loss: torch.Tensor) -> None:
         """Compute the gradient of a loss, clip it, and update the weights.
@@ -225,108 +264,118 @@ class Training:
         loss : torch.Tensor
             Loss of the current batch.
         """
-        batch, self._batch = self._batch, None
-        if batch is None:
+        if not self._awaits_update:
             raise RuntimeError("call training.update(loss) once for each batch")
-        value = loss.item()
+        self._awaits_update = False
         if self._path is not None:
-            # A resumed training repeats the step of its checkpoint, which reveals a changed loss.
-            expected, self._expected_loss = self._expected_loss, None
-            if expected is not None and not math.isclose(value, expected, rel_tol=LOSS_ROUNDING):
-                set_aside(self._path)
+            if self._has_other_loss(loss):
+                checkpoints.set_aside(self._path)
                 self._start()
+                self._generators = self._initial_generators
                 return
-            self._save_if_due(self._path, value)
-            self._sums = self._sums + _sum_batch(batch)
+            if self._state_to_save:
+                self._save(self._path, loss.item())
 
         for group in self._optimiser.param_groups:
             group["lr"] = learning_rate(self.step, self._config)
         self._optimiser.zero_grad()
         loss.backward()
-        torch.nn.utils.clip_grad_norm_(self.network.parameters(), self._config.clip)
+        norm = torch.nn.utils.clip_grad_norm_(self.network.parameters(), self._config.clip)
         self._optimiser.step()
-        self._losses.append(value)
+        self._log[self.step, LOSS] = loss.detach()
+        self._log[self.step, NORM] = norm
         self.step += 1
 
-    def _identify(self, sums: Iterable[float]) -> tuple[str, list[float]]:
-        """Describe the training by its settings, and by sums of its weights and its samples."""
-        settings = f"{self._config} {self.network.config}"
-        return settings, [*map(_sum_magnitudes, self._initial_weights.values()), *sums]
-
-    def _save_if_due(self, path: Path, loss: float) -> None:
-        """Write the state before the current step, after a validation or enough time."""
-        follows_validation = self.step > 0 and not self._losses
-        if follows_validation or time.monotonic() - self._saved > CHECKPOINT_SECONDS:
-            settings, sums = self._identify(self._sums)
-            progress = {"settings": settings, "sums": sums, "step": self.step, "loss": loss}
-            progress |= {"history": self.history, "losses": self._losses, "seconds": self._seconds}
-            write_checkpoint(path, self.network, self._optimiser, progress)
-            self._saved = time.monotonic()
-
-    def _resume(self, path: Path) -> None:
-        """Continue from a checkpoint, if this training would have reached the same state."""
-        progress = read_progress(path)
-        if progress.get("settings") != self._identify([])[0]:
-            return set_aside(path)
-        batches = map(self._draw_batch, range(progress["step"]))
-        sums = sum(map(_sum_batch, batches), np.zeros(2))
-        if not np.allclose(self._identify(sums)[1], progress["sums"], SUM_ROUNDING, 0):
-            return set_aside(path)
-        load_checkpoint(path, self.network, self._optimiser)
-        self.step, self.history = progress["step"], progress["history"]
-        self._losses, self._seconds = progress["losses"], progress["seconds"]
-        self._sums, self._expected_loss = sums, progress["loss"]
-
-    def _draw_batch(self, step: int) -> Batch:
-        first = self._config.seed * SEED_STRIDE + step * self._config.batch
-        return self._draw(range(first, first + self._config.batch))
-
-    def _to_device(self, batch: Batch) -> Batch:
-        inputs, target = (each.float() if torch.is_tensor(each) else each for each in batch)
-        return inputs.to(self._device), target.to(self._device)
+    def _require_finite(self) -> None:
+        """Stop a training whose weights are lost, before they reach a checkpoint or the user."""
+        is_finite = self._log[: self.step, : NORM + 1].isfinite().cpu()
+        if is_finite.all():
+            return
+        step, column = (~is_finite).nonzero()[0].tolist()
+        culprit = "loss" if column == LOSS else "gradient of the loss"
+        raise DivergenceError(
+            f"the {culprit} is NaN or infinite at step {step + 1}, which has ruined the weights. "
+            "Images and labels are NaN where they have no data, so select the finite values before "
+            "any arithmetic; nanmean and where do not protect the gradient. Then train a new "
+            "network"
+        )
 
     @torch.no_grad()
     def _validate(self) -> None:
         """Add a row to the history."""
+        self._require_finite()
         self.network.eval()
         errors = [
-            (self.predict(inputs)[-1] - target).norm(dim=1).nanmean().item()
-            for inputs, target in map(self._to_device, self._validation)
+            (self._passes.run(inputs)[-1] - target).norm(dim=1).nanmean()
+            for inputs, target in self._validation
         ]
         self.network.train()
-        row = {"step": self.step, "loss": float(np.mean(self._losses)), "seconds": self._seconds}
-        self.history.append(row | {"validation": torch.tensor(errors).nanmean().item()})
-        self._losses = []
+        since = int(self.history[-1]["step"]) if self.history else 0
+        loss = self._log[since : self.step, LOSS].mean().item()
+        error = torch.stack(errors).nanmean().item() if errors else math.nan
+        row = {"step": self.step, "loss": loss, "seconds": self._seconds, "validation": error}
+        self.history.append(row)
+
+    # Checkpoints hold the state before a step, and the loss of that step.
+
+    def _is_checkpoint_due(self) -> bool:
+        follows_validation = bool(self.history) and self.history[-1]["step"] == self.step
+        is_late = time.monotonic() - self._saved > CHECKPOINT_SECONDS
+        return follows_validation or is_late or self._is_kept_at_this_step()
+
+    def _is_kept_at_this_step(self) -> bool:
+        return bool(self._caller) and self.step == self._config.steps - 1
+
+    def _describe(self) -> str:
+        sizes = self.network.config if isinstance(self.network, Raft | JointRaft) else ""
+        return f"{self._config} {sizes} {name_layers(self.network)}"
+
+    def _fingerprint_weights(self) -> torch.Tensor:
+        weights = self._initial_weights.values()
+        return torch.stack([checkpoints.fingerprint([each]) for each in weights])
+
+    def _save(self, path: Path, loss: float) -> None:
+        tensors = {"log": self._log[: self.step + 1], "initial": self._fingerprint_weights()}
+        progress = {"settings": self._describe(), "step": self.step, "loss": loss}
+        progress |= {"history": self.history, "seconds": self._seconds}
+        if self._is_kept_at_this_step():
+            progress["finished_for"] = self._caller
+        checkpoints.write_checkpoint(path, self._state_to_save | tensors, progress)
+        self._state_to_save = {}
+        self._saved = time.monotonic()
+
+    def _resume(self, path: Path) -> None:
+        """Continue from a checkpoint, if this training would have reached the same state."""
+        progress = checkpoints.read_progress(path)
+        if progress.get("finished_for", self._caller) != self._caller:
+            return path.unlink()  # as its own training would have done without that caller
+        if progress.get("settings") != self._describe():
+            return checkpoints.set_aside(path)
+        tensors = checkpoints.read_tensors(path)
+        log = tensors["log"]
+        batches = map(self._batches.draw, range(len(log)))
+        samples = torch.stack([_fingerprint_batch(batch) for batch in batches]).cpu()
+        found = torch.cat([self._fingerprint_weights(), samples])
+        stored = torch.cat([tensors["initial"], log[:, SAMPLES]])
+        if not torch.allclose(found, stored, 0, checkpoints.ROUNDING):
+            return checkpoints.set_aside(path)
+        checkpoints.restore_state(tensors, self.network, self._optimiser)
+        self._generators = {name: tensors[name] for name in tensors if name.startswith("random.")}
+        self._log[: len(log)] = log
+        self.step, self.history = progress["step"], progress["history"]
+        self._seconds, self._expected_loss = progress["seconds"], progress["loss"]
+
+    def _has_other_loss(self, loss: torch.Tensor) -> bool:
+        """Compare the loss of the step that a resumed training repeats with its first result."""
+        expected, self._expected_loss = self._expected_loss, None
+        if expected is None:
+            return False
+        return not math.isclose(loss.item(), expected, rel_tol=LOSS_ROUNDING)
 
 
-def _sum_batch(batch: Batch) -> Series:
-    """Sum the inputs and the target; unlike a hash, these sums bear another rounding."""
+def _fingerprint_batch(batch: Batch) -> torch.Tensor:
     inputs, target = batch
-    parts = [inputs] if torch.is_tensor(inputs) else inputs
-    return np.array([sum(map(_sum_magnitudes, parts)), _sum_magnitudes(target)])
-
-
-def _sum_magnitudes(values: torch.Tensor) -> float:
-    return values.float().nan_to_num(0, 0, 0).abs_().sum().item()
-
-
-def _check_samples(network: Any, first: Batch, validation: list[Batch]) -> None:
-    """Check the form of the samples before the training, which may take hours."""
-    inputs, target = first
-    if torch.is_tensor(inputs):
-        bands = 2 * network.config.channels
-        for pair, flow in (first, *validation):
-            if pair.shape[1:2] != (bands,) or flow.shape != (len(pair), 2, *pair.shape[2:]):
-                raise ValueError(
-                    f"each sample must have images ({bands}, H, W) and displacements (2, H, W), "
-                    f"got {tuple(pair.shape[1:])} and {tuple(flow.shape[1:])}"
-                )
-    learned = valid_pixels(inputs, target) if torch.is_tensor(inputs) else target.isfinite()
-    if not learned.any():
-        raise ValueError(
-            "no pixel of the first batch has data in both images and a displacement, in pixels, "
-            "that stays inside the frame"
-        )
+    return checkpoints.fingerprint([*([inputs] if torch.is_tensor(inputs) else inputs), target])
 
 
 def learning_rate(step: int, config: TrainConfig) -> float:
@@ -334,62 +383,3 @@ def learning_rate(step: int, config: TrainConfig) -> float:
     warm_up = (step + 1) / max(1, config.steps // WARM_UP)
     cosine = 0.5 + 0.5 * math.cos(math.pi * step / config.steps)
     return config.rate * min(warm_up, cosine)
-
-
-def sequence_loss(
-    flows: list[torch.Tensor],
-    truth: torch.Tensor,
-    valid: torch.Tensor | None = None,
-    gamma: float = 0.8,
-) -> torch.Tensor:
-    """L1 distance of every refinement from the truth, with larger weights for later ones.
-
-    This is equation 7 of Teed and Deng (2020), doi:10.1007/978-3-030-58536-5_24.
-
-    Parameters
-    ----------
-    flows : list of torch.Tensor, shape (B, 2, H, W)
-        The refinements in pixels, the best one last.
-    truth : torch.Tensor, shape (B, 2, H, W)
-        True flow in pixels. Values where `valid` is False are ignored, and may be NaN.
-    valid : torch.Tensor, shape (B, H, W), optional
-        Boolean, True for pixels to include; by default all whose `truth` is finite.
-    gamma : float, optional
-        Weight of a refinement relative to the next. A smaller value stresses the last ones.
-
-    Returns
-    -------
-    torch.Tensor
-        Weighted sum of the mean distances, in pixels.
-    """
-    mask = (truth.isfinite().all(1) if valid is None else valid)[:, None]
-    target = torch.where(mask, truth, 0)
-    count = mask.sum().clamp(min=1)
-    loss = torch.zeros((), device=truth.device)
-    for index, flow in enumerate(flows):
-        weight = gamma ** (len(flows) - 1 - index)
-        distance = (flow - target).abs()
-        loss = loss + weight * (mask * distance).sum() / count
-    return loss
-
-
-def valid_pixels(pair: torch.Tensor, flow: torch.Tensor) -> torch.Tensor:
-    """Mark the pixels that a network can learn from.
-
-    Parameters
-    ----------
-    pair : torch.Tensor, shape (B, C, H, W)
-        Bands of both images; NaN is no data.
-    flow : torch.Tensor, shape (B, 2, H, W)
-        Displacement in pixels; NaN where unknown.
-
-    Returns
-    -------
-    torch.Tensor of bool, shape (B, H, W)
-        True where both images have data and the displacement stays inside the frame.
-    """
-    height, width = flow.shape[-2:]
-    column = flow[:, 0] + torch.arange(width, device=flow.device)
-    row = flow[:, 1] + torch.arange(height, device=flow.device)[:, None]
-    is_inside = (column >= 0) & (column <= width - 1) & (row >= 0) & (row <= height - 1)
-    return is_inside & pair.isfinite().all(1)

@@ -1,6 +1,7 @@
-"""Weights of both networks as safetensors, which are never unpickled.
+"""Weights as safetensors, which are never unpickled and so never run code.
 
-A weights file contains the sizes of its network and a card that documents its training.
+A file has a card that documents the training. That of a network of gdiv has its sizes, from which
+it is built again. That of any other network names its layers, and its user builds it.
 """
 
 import json
@@ -17,6 +18,7 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import expanding_home
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.safe_writing import has_mark, write_result
+from gdiv.raft.any_network import is_built_in, name_layers
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig
 from gdiv.raft.paper_network import Raft
@@ -37,7 +39,8 @@ def save_weights(network: Any, path: str | Path, **card: Any) -> None:
     Parameters
     ----------
     network : torch.nn.Module
-        Either RAFT, on any device.
+        Any network, on any device. To open one that is not an unchanged RAFT of gdiv, build it
+        again and pass it to `load_weights`.
     path : path
         File to write, completely or not at all; it replaces only weights of gdiv. Its folder is
         created.
@@ -53,25 +56,34 @@ def save_weights(network: Any, path: str | Path, **card: Any) -> None:
     >>> load_weights(path)[1]
     {'data': 'my glacier'}
     """
-    sizes = network.sizes if isinstance(network, RetiredNetwork) else asdict(network.config)
-    card = getattr(network, "card", {}) | card
-    metadata = {"config": json.dumps(sizes), "card": json.dumps(card)}
+    metadata = {"card": json.dumps(getattr(network, "card", {}) | card)}
+    if isinstance(network, RetiredNetwork):
+        metadata["config"] = json.dumps(network.sizes)
+    elif is_built_in(network):
+        metadata["config"] = json.dumps(asdict(network.config))
+    else:
+        metadata["layers"] = json.dumps(name_layers(network))
     write_tensors(Path(path), network.state_dict(), metadata)
 
 
 @expanding_home
-def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
+def load_weights(
+    path: str | Path, network: torch.nn.Module | None = None
+) -> tuple[Any, dict[str, Any]]:
     """Load a network that `save_weights` wrote.
 
     Parameters
     ----------
     path : path
         Weights file.
+    network : torch.nn.Module, optional
+        A module with the layers of the saved one, which receives the weights. It is needed unless
+        the file holds an unchanged RAFT of gdiv.
 
     Returns
     -------
     network : torch.nn.Module
-        In evaluation mode, on the CPU.
+        In evaluation mode; on the CPU, unless it was given on another device.
     card : dict
         Documentation of the training.
 
@@ -79,7 +91,7 @@ def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
     ------
     ValueError
         If the file is missing, is not safetensors, was not written by `save_weights`, or has a
-        newer format.
+        newer format; or if `network` is needed but missing, or has other layers.
 
     Warns
     -----
@@ -94,21 +106,53 @@ def load_weights(path: str | Path) -> tuple[Any, dict[str, Any]]:
             tensors = {key: file.get_tensor(key) for key in file.keys()}
         if "run" in metadata:
             raise ValueError("it is the checkpoint of a training, which safetensors can read")
-        network: Any = _build_network(json.loads(metadata["config"]), tensors)
+        layers = json.loads(metadata.get("layers", "null"))
+        built = _build_network(json.loads(metadata["config"]), tensors) if layers is None else None
     except FormatError:
         raise
     except Exception as error:
         raise ValueError(
             f"{path} holds no gdiv weights ({error}); write them with gdiv.save_weights"
         ) from error
+    if network is not None:
+        _fill_network(network, tensors, layers, path)
+    elif (network := built) is None:
+        raise ValueError(
+            f"{path} holds the weights of a network with its own layers or code, which a file "
+            "cannot store; build that network, and call gdiv.load_weights(path, network)"
+        )
     if isinstance(network, RetiredNetwork):
         warnings.warn(
             f"gdiv no longer has the layers of the network in {path}, so it cannot predict. Its "
             f"tensors are in state_dict(). To map a glacier, {REMEDY}",
             stacklevel=3,  # beyond the decorator
         )
-    network.card = json.loads(metadata.get("card", "{}"))
-    return network.eval(), dict(network.card)
+    card = json.loads(metadata.get("card", "{}"))
+    vars(network)["card"] = card
+    return network.eval(), dict(card)
+
+
+def _fill_network(
+    network: torch.nn.Module,
+    tensors: dict[str, torch.Tensor],
+    layers: dict[str, str] | None,
+    path: str | Path,
+) -> None:
+    """Load tensors into a module; it stays unchanged unless all of its layers fit."""
+    own = {name: tuple(each.shape) for name, each in network.state_dict().items()}
+    stored = {name: tuple(each.shape) for name, each in tensors.items()}
+    compared: list[tuple[dict[str, Any], dict[str, Any]]] = [(stored, own)]
+    if layers is not None:
+        compared.insert(0, (layers, name_layers(network)))
+    for saved, given in compared:
+        for name in saved | given:
+            if saved.get(name) != given.get(name):
+                raise ValueError(
+                    f"{name} is {saved.get(name, 'missing')} in {path}, but "
+                    f"{given.get(name, 'missing')} in the given network; build the network as it "
+                    "was when it was saved"
+                )
+    network.load_state_dict(tensors)
 
 
 def _build_network(sizes: dict[str, Any], tensors: dict[str, torch.Tensor]) -> torch.nn.Module:
@@ -132,7 +176,9 @@ def _select_fields(sizes: dict[str, Any], config: type[RaftConfig]) -> dict[str,
 
 def write_tensors(path: Path, tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> None:
     """Write a safetensors file, completely or not at all."""
-    tensors = {name: value.contiguous().cpu() for name, value in tensors.items()}
+    # Layers that share their weights need a copy each.
+    order = torch.contiguous_format
+    tensors = {name: value.cpu().clone(memory_format=order) for name, value in tensors.items()}
     # `save_file` makes files that other users cannot read.
     write_result(path, save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}), _are_own_tensors)
 
@@ -183,6 +229,14 @@ def is_retired(sizes: dict[str, Any]) -> bool:
 
 
 def check_runnable(network: torch.nn.Module) -> None:
-    """Raise a `RetiredNetworkError` for a `RetiredNetwork`, before any work is planned with it."""
+    """Refuse a network that cannot predict, before any work is planned with it."""
     if isinstance(network, RetiredNetwork):
         raise RetiredNetworkError
+    if not isinstance(network, torch.nn.Module):
+        return
+    finite = [each.isfinite().all() for each in network.parameters()]
+    if finite and not torch.stack(finite).all():
+        raise ValueError(
+            "the weights of this network contain NaN or infinite values, so its training has "
+            "failed; train a new one, with a loss whose gradient is finite"
+        )

@@ -33,6 +33,7 @@ from gdiv.catalog import Chain, Glacier, Pairing, Profile, Source, read_stored_c
 from gdiv.checks.map_scores import select_sites
 from gdiv.jobs import costs
 from gdiv.jobs.output_folder import Replaced
+from gdiv.raft.kept_checkpoint import keep_checkpoint
 from gdiv.scenes.choose import MAX_SCENES, grid_of_items
 from gdiv.scenes.fetch import LEAVE_OUT
 from gdiv.scenes.grid import GRID_MAPPING, ITSLIVE_MAPPING, with_crs
@@ -53,7 +54,7 @@ MAKERS = {
     FIRST: ("items", "outlined", "scenes", "pairing"),
     "02": ("all-scenes", "cube", "masks", "pairs", "registration"),
     "03": ("paper-labels", "paper-horn-schunck"),
-    "04": ("weights", "history", "paper-predictions", "paper-raft"),
+    "04": ("weights", "history", "paper-predictions", "paper-raft", "paper-raft-on-ground"),
     "05": ("stack",),
     "06": ("joint-weights", "joint-history", "joint-raft", "untrained"),
     "07": ("scores", "surveys", "series"),
@@ -313,7 +314,8 @@ class Study:
 
     def checkpoint(self, name: str) -> Path:
         """Name the file from which a training resumes."""
-        return self.folder / CHECKPOINTS / f"{name}.safetensors"
+        # Under `gdiv run`, a finished training keeps it until the whole notebook has finished.
+        return keep_checkpoint(self.folder / CHECKPOINTS / f"{name}.safetensors", self._runner.code)
 
     def resuming(self, cube: xr.Dataset) -> dict[str, Any]:
         """Choose the options of `gdiv.label_frames` that keep its blocks, and store a large map."""
@@ -357,11 +359,14 @@ class Study:
             maker = next((number for number, names in MAKERS.items() if name in names), "")
             advice = f"run the notebooks up to {maker} first" if maker else "check its name"
             raise StudyError(f"the run {self.folder.name} has no result {name!r}; {advice}")
+        self._note_opened(file)
+        return self._read(file)
+
+    def _note_opened(self, file: str) -> None:
         if record := self._check(file):
             self._opened.setdefault(file, record["hash"])
             self._tell_runner()
         self._require_unchanged()
-        return self._read(file)
 
     def read_file(self, file: str) -> str:
         """Read a text that a notebook has written, by its path below the folder of the run."""
@@ -424,7 +429,8 @@ class Study:
         Returns
         -------
         Any
-            As from `open`. A result that it replaces is kept in ``replaced``.
+            As from `open`; a network is returned itself, in evaluation mode. A result that it
+            replaces is kept in ``replaced``.
         """
         if not name or Path(name).name != name:
             raise StudyError(f"the name of a result, {name!r}, must be that of a file")
@@ -440,6 +446,9 @@ class Study:
                 results.write_file(value, draft, self.provenance())
         else:
             self._save_dataset(value, file)
+        if file.endswith(".safetensors"):  # a file cannot hold the code of a user's network
+            self._note_opened(file)
+            return value.eval()
         return self.open(name)
 
     def _save_dataset(self, dataset: xr.Dataset, file: str) -> None:

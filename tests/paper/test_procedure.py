@@ -8,10 +8,10 @@ import xarray as xr
 from velocity_fields import make_pair_table
 
 import gdiv
+from gdiv import predict_flow, predict_pairs
 from gdiv.catalog import Chain
 from gdiv.pixels.contrast import sobel_gradient
 from gdiv.pixels.textures import fractal_texture
-from gdiv.raft.pair_maps import predict_flow, predict_pairs
 from gdiv.raft.pair_samples import cut_tiles
 
 ICE = np.zeros((96, 256), bool)

@@ -62,18 +62,14 @@ def test_the_trial_step_does_not_change_random_numbers():
 
 
 @pytest.mark.parametrize(("capability", "native"), [(7, False), (8, True)])
-def test_training_uses_bfloat16_only_where_it_is_native(monkeypatch, tmp_path, capability, native):
+def test_bfloat16_is_used_only_where_it_is_native(monkeypatch, capability, native):
     """A T4 or V100 has compute capability 7, and PyTorch can emulate bfloat16 on it."""
     imitate(monkeypatch, "cuda")
     card = SimpleNamespace(major=capability)
     monkeypatch.setattr(torch.cuda, "device", nullcontext)
     monkeypatch.setattr(torch.cuda, "current_device", lambda: 0)
     monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: card)
-    network = make_network()
-    monkeypatch.setattr(network, "to", lambda _: network)
-    arguments = (network, MovedTextures().draw, loop.TrainConfig(), tmp_path / "state")
-    training = loop.Training(*arguments)
-    assert training._device == "cuda" and training._bf16 == native
+    assert supports_bfloat16("cuda") == native
     assert not supports_bfloat16("mps") and not supports_bfloat16("cpu")
 
 
@@ -101,7 +97,7 @@ def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):
         used.append(network(*images)[-1].device.type)
         return reference, secondary
 
-    monkeypatch.setattr(pair_maps, "predict_flow", predict)
+    monkeypatch.setattr(pair_maps, "evaluate_flow", predict)
     monkeypatch.setattr(torch, "autocast", lambda *_, **__: nullcontext())  # "meta" has none
     network = new_network("narrow")
     images = ("scene", "y", "x"), torch.rand(2, 64, 64).numpy()

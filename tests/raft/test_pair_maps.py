@@ -55,7 +55,7 @@ def learn(chain, steps):
 def exact(monkeypatch):
     """A network whose predictions are those of Horn-Schunck."""
     monkeypatch.setattr(
-        pair_maps, "predict_flow", lambda _, *images: gdiv.solve_horn_schunck(*images[:2])
+        pair_maps, "evaluate_flow", lambda _, *images: gdiv.solve_horn_schunck(*images[:2])
     )
     return make_network()
 

@@ -10,7 +10,7 @@ import gdiv
 from gdiv import solve_horn_schunck
 from gdiv.raft.controls import control_on_tiles
 from gdiv.raft.layers import Upsampling
-from gdiv.raft.pair_maps import predict_flow
+from gdiv.raft.pair_flow import predict_flow
 from gdiv.raft.paper_network import AllPairsCosts, new_network
 from gdiv.raft.training import training_config
 
@@ -55,11 +55,11 @@ def test_blocks_agree_with_the_whole_image(network, monkeypatch):
 
 @pytest.mark.slow
 def test_tiles_join_without_seams_and_those_without_data_have_no_motion(network):
-    reference, secondary = (image[:96, :128].copy() for image in shift_texture(3, -2))
+    reference, secondary = (image[:96].copy() for image in shift_texture(3, -2, 160))
     reference[:, 80:] = np.nan
     u, v = predict_flow(network, reference, secondary, tile=64)
     assert np.hypot(u - 3, v + 2)[16:-16, 16:64].max() < 1
-    assert not u[:, 96 + 16 :].any()  # beyond the halo of the last tile with data
+    assert not u[:, 128:].any()  # beyond the last tile with data
 
 
 @pytest.mark.parametrize("shape", [(3, 64, 64), (2, 1, 64, 64)])

@@ -12,8 +12,9 @@ from safetensors.torch import save_file
 from small_networks import TINY, MovedTextures, make_network, train
 
 from gdiv.raft import training as loop
+from gdiv.raft.loss import sequence_loss, valid_pixels
 from gdiv.raft.paper_network import new_network
-from gdiv.raft.training import TrainConfig, Training, sequence_loss, valid_pixels
+from gdiv.raft.training import TrainConfig, Training
 from gdiv.raft.weights import load_weights, save_weights
 
 DRAW = MovedTextures(size=32).draw

@@ -9,10 +9,10 @@ import torch
 from safetensors.torch import load_file, save_file
 from small_networks import TINY, make_network
 
+from gdiv import predict_flow, predict_pairs
 from gdiv.catalog import Chain
 from gdiv.raft import weights
 from gdiv.raft.joint_network import JointRaft
-from gdiv.raft.pair_maps import predict_flow, predict_pairs
 from gdiv.raft.training import TrainConfig, Training
 
 #: Sizes that earlier releases stored with every RAFT, with the values of a network that still runs.

@@ -1,0 +1,89 @@
+"""What gdiv expects of a network, and how it tells its own networks from those of a user.
+
+A network of pairs is called with two images ``(B, C, H, W)``, and returns a list of flows
+``(B, 2, H, W)`` in pixels, the best one last.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+
+from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.paper_network import Raft
+
+#: The images of a user's network are padded to a multiple of this many pixels, so that it can
+#: halve them six times.
+SIDE_STEP = 64
+#: Attributes of a module that change in its use, or that are compared separately.
+STATE = ("training", "_parameters", "_buffers", "_modules", "_is_full_backward_hook")
+
+
+def run_on_pairs(
+    network: nn.Module,
+    reference: Tensor,
+    secondary: Tensor,
+    call: Callable[..., Any] | None = None,
+) -> list[Tensor]:
+    """Predict flows from images in which NaN is no data; `call` stands in for the network."""
+    call = call or network
+    if isinstance(network, Raft):  # it pads the images, and reads their gaps
+        return list(call(reference, secondary))
+
+    batch, _, height, width = reference.shape
+    padding = 0, -width % SIDE_STEP, 0, -height % SIDE_STEP
+    images = [F.pad(each.nan_to_num(0, 0, 0), padding) for each in (reference, secondary)]
+    flows = call(*images)
+    expected = batch, 2, *images[0].shape[2:]
+    is_list = isinstance(flows, list | tuple)
+    shapes = [getattr(flow, "shape", None) for flow in flows] if is_list else []
+    if not shapes or any(shape != expected for shape in shapes):
+        found = [shape and tuple(shape) for shape in shapes] if is_list else type(flows).__name__
+        raise ValueError(
+            f"the network must return a list of flows of the shape {expected}, but returned "
+            f"{found}; wrap it in a module that does"
+        )
+    return [flow[..., :height, :width].float() for flow in flows]
+
+
+def find_device(network: nn.Module) -> torch.device:
+    """Find the device of a network; one without weights runs on the CPU."""
+    weights = next(network.parameters(), None)
+    return torch.device("cpu") if weights is None else weights.device
+
+
+def name_layers(network: nn.Module) -> dict[str, str]:
+    """Name the class of each layer, including those that have no weights."""
+    return {name: type(layer).__name__ for name, layer in network.named_modules() if name}
+
+
+def is_built_in(network: nn.Module) -> bool:
+    """Check that a network is exactly the one that gdiv builds from its sizes."""
+    kind: Any = type(network)
+    if kind not in (Raft, JointRaft):
+        return False
+    with torch.random.fork_rng(devices=[]):
+        usual = kind(network.config)
+    layers, usual_layers = dict(network.named_modules()), dict(usual.named_modules())
+    return (
+        list(layers) == list(usual_layers)
+        and _list_shapes(network) == _list_shapes(usual)
+        and all(_is_same_layer(layers[name], layer) for name, layer in usual_layers.items())
+    )
+
+
+def _list_shapes(network: nn.Module) -> dict[str, torch.Size]:
+    return {name: tensor.shape for name, tensor in network.state_dict().items()}
+
+
+def _is_same_layer(layer: nn.Module, usual: nn.Module) -> bool:
+    """Compare the classes, the settings and the hooks, and look for replaced methods."""
+    own = vars(layer)
+    settings = {name: value for name, value in vars(usual).items() if name not in STATE}
+    return (
+        type(layer) is type(usual)
+        and all(own.get(name) == value for name, value in settings.items())
+        and not any(callable(getattr(type(usual), name, None)) for name in own)
+    )

@@ -1,0 +1,113 @@
+"""The file from which a training resumes, and the fingerprints that tell it from another one."""
+
+import json
+import warnings
+from collections.abc import Iterable
+from functools import lru_cache
+from pathlib import Path
+from typing import Any
+
+import torch
+from safetensors import safe_open
+from safetensors.torch import load
+from torch import Tensor
+
+from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.safe_writing import free_name
+from gdiv.raft.weights import write_tensors
+
+#: Largest difference of two fingerprints that the rounding of another processor can explain.
+ROUNDING = 1e-4
+
+
+def fingerprint(tensors: Iterable[Tensor]) -> Tensor:
+    """Reduce tensors to one number on their device; unlike a hash, it bears another rounding.
+
+    Each tensor adds its projection on a fixed random direction, which changes with the sign and
+    the place of every value, and the logarithm of its length, which changes with its scale.
+    """
+    terms = []
+    for tensor in tensors:
+        values = tensor.detach().flatten().float().nan_to_num(0, 0, 0)
+        length = values.square().sum().sqrt().clamp(min=1e-30)
+        projection = (values * _random_direction(len(values), values.device)).sum()
+        terms.append(projection / length + length.log())
+    return torch.stack(terms).sum()
+
+
+@lru_cache(maxsize=16)
+def _random_direction(size: int, device: torch.device) -> Tensor:
+    generator = torch.Generator().manual_seed(0)
+    return (4 * torch.rand(size, generator=generator, dtype=torch.float32) - 2).to(device)
+
+
+def copy_state(network: torch.nn.Module, optimiser: torch.optim.Optimizer) -> dict[str, Tensor]:
+    """Copy the weights and the state of the optimiser to the CPU."""
+    tensors = {f"network.{name}": value for name, value in network.state_dict().items()}
+    for index, state in optimiser.state_dict()["state"].items():
+        tensors |= {f"optimiser.{index}.{name}": value for name, value in state.items()}
+    return {name: value.to("cpu", copy=True) for name, value in tensors.items()}
+
+
+def restore_state(
+    tensors: dict[str, Tensor], network: torch.nn.Module, optimiser: torch.optim.Optimizer
+) -> None:
+    """Put the tensors of `copy_state` into a network and its optimiser, on their device."""
+    weights, state = {}, optimiser.state_dict()
+    for key, value in tensors.items():
+        owner, _, name = key.partition(".")
+        if owner == "network":
+            weights[name] = value
+        elif owner == "optimiser":
+            index, name = name.split(".")
+            state["state"].setdefault(int(index), {})[name] = value
+    network.load_state_dict(weights)
+    optimiser.load_state_dict(state)
+
+
+def copy_generators(device: str) -> dict[str, Tensor]:
+    """Copy the state of PyTorch's random numbers, on which a dropout or a user's loop depends."""
+    states = {"random.cpu": torch.get_rng_state()}
+    if torch.device(device).type == "cuda":
+        states["random.cuda"] = torch.cuda.get_rng_state(device)
+    return states
+
+
+def restore_generators(tensors: dict[str, Tensor], device: str) -> None:
+    """Continue the random numbers from the tensors of `copy_generators`."""
+    torch.set_rng_state(tensors["random.cpu"])
+    if torch.device(device).type == "cuda" and "random.cuda" in tensors:
+        torch.cuda.set_rng_state(tensors["random.cuda"], device)
+
+
+def write_checkpoint(path: Path, tensors: dict[str, Tensor], progress: dict[str, Any]) -> None:
+    """Write the tensors of a training with a record of its `progress`."""
+    write_tensors(path, tensors, {"run": json.dumps(progress)})
+
+
+def read_progress(path: Path) -> dict[str, Any]:
+    """Read the record of a checkpoint; that of an earlier release is empty."""
+    try:
+        with safe_open(path, "pt") as file:
+            metadata = file.metadata()
+        progress = {} if "history" in metadata and metadata["run"] else json.loads(metadata["run"])
+    except Exception as error:  # a folder, other tensors, or no safetensors at all
+        raise ValueError(f"{path} is not the checkpoint of a training; use another file") from error
+    check_format(metadata.get(FORMAT_KEY), path)
+    return dict(progress)
+
+
+def read_tensors(path: Path) -> dict[str, Tensor]:
+    """Read a checkpoint whole; tensors that are mapped from it would keep Windows from writing."""
+    return load(path.read_bytes())
+
+
+def set_aside(path: Path) -> None:
+    """Keep the checkpoint of another training under another name, with a warning."""
+    kept = free_name(path.with_stem(f"{path.stem}-replaced"))
+    path.rename(kept)
+    warnings.warn(
+        f"{path.name} is from another run (other settings, initial weights, samples, loss or "
+        f"release) and is kept as {kept.name}; the training starts again",
+        stacklevel=3,
+    )
