@@ -3,6 +3,7 @@
 import gc
 import subprocess
 import sys
+from copy import deepcopy
 from itertools import islice
 
 import geopandas as gpd
@@ -78,6 +79,30 @@ def test_the_map_has_its_files_and_its_report(velocity, tmp_path):
     np.testing.assert_array_equal(stored.vx, velocity.vx)
     velocity.gdiv.to_report(tmp_path / "report.html")
     assert "A recurrent network after RAFT" in (tmp_path / "report.html").read_text("utf-8")
+
+
+def test_a_training_continues_from_given_weights_on_several_glaciers(labels, network, tmp_path):
+    gdiv.save_weights(network, tmp_path / "weights")
+    both, before = [labels, gdiv.label_frames(render(15))], deepcopy(network.state_dict())
+    for given in (network, tmp_path / "weights"):
+        training, speeds = gdiv.JointTraining(both, steps=8, title="", network=given), []
+        torch.testing.assert_close(training.network.state_dict(), before)
+        for costs, target in training:
+            speeds.append(float(target.norm(dim=1).nanmedian()))
+            training.update(training.loss(training.predict(costs), target))
+        assert np.median(speeds[::2]) > 2 * np.median(speeds[1::2])
+    torch.testing.assert_close(network.state_dict(), before)
+    with pytest.raises(TypeError, match="must be a joint RAFT"):
+        gdiv.JointTraining(labels, network=new_network())
+
+
+def test_a_network_that_predicts_nan_never_shows_the_vectors_of_the_stack(labels):
+    broken, overflowing = JointRaft().eval(), JointRaft().eval()
+    torch.nn.init.constant_(broken.trust.bias, torch.nan)
+    torch.nn.init.constant_(overflowing.update.head[-1].bias, 3e38)
+    for each in (broken, overflowing):
+        with pytest.raises(ValueError, match="NaN"):
+            gdiv.predict_frames(labels, each)
 
 
 def test_the_untrained_network_finds_nothing_and_says_so(labels):

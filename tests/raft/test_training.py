@@ -8,10 +8,13 @@ from pathlib import Path
 import numpy as np
 import pytest
 import torch
-from safetensors.torch import save_file
+from safetensors.torch import load_file, save_file
 from small_networks import TINY, MovedTextures, make_network, train
 
+from gdiv import predict_flow
+from gdiv.catalog import Chain
 from gdiv.raft import training as loop
+from gdiv.raft.kept_checkpoint import keep_checkpoint
 from gdiv.raft.loss import sequence_loss, valid_pixels
 from gdiv.raft.paper_network import new_network
 from gdiv.raft.training import TrainConfig, Training
@@ -98,18 +101,26 @@ def test_a_loss_that_changes_after_an_interruption_restarts_the_training(path):
     assert are_equal(fresh.network, changed.network) and len(changed.history) == 3
 
 
-@pytest.mark.parametrize("change", ["weights", "sizes", "rate", "images", "one label"])
+@pytest.mark.parametrize(
+    "change",
+    ["weights", "sign", "sizes", "rate", "images", "one label", "order", "mirror", "direction"],
+)
 def test_another_run_restarts_and_keeps_the_checkpoint(change, path):
     learn(Training(make_network(), DRAW, SHORT, path), killed_at=3)
     network = make_network(replace(TINY, iterations=3) if change == "sizes" else TINY)
     config = replace(SHORT, rate=1e-3) if change == "rate" else SHORT
     if change == "weights":
         network.context[0].weight.data *= 2
+    if change == "sign":
+        network.context[0].weight.data *= -1
 
     def draw(numbers):
         pair, flow = DRAW(numbers)
         if change == "one label" and numbers[0] == 1:
             flow[0, 0, 9, 9] += 5
+        if numbers[0] == 1:
+            pair = {"order": pair.flip(1), "mirror": pair.flip(3)}.get(change, pair)
+            flow = -flow if change == "direction" else flow
         return 2 * pair if change == "images" else pair, flow
 
     with pytest.warns(UserWarning, match="another run"):
@@ -146,6 +157,58 @@ def test_another_file_in_place_of_the_checkpoint_is_refused_and_untouched(kind, 
     with pytest.raises(ValueError, match="not the checkpoint of a training; use another file"):
         Training(make_network(), DRAW, SHORT, path.parent if kind == "folder" else path)
     assert path.read_bytes() == stored
+
+
+def test_a_kept_checkpoint_spares_its_caller_all_steps_but_the_last(path):
+    first = Training(make_network(), DRAW, SHORT, keep_checkpoint(path, "a"))
+    assert learn(first) == 6
+    again = Training(make_network(), DRAW, SHORT, keep_checkpoint(path, "a"))
+    assert learn(again) == 1 and are_equal(first.network, again.network)
+    assert [row["loss"] for row in again.history] == [row["loss"] for row in first.history]
+    for other in (keep_checkpoint(path, "edited"), path):
+        assert learn(Training(make_network(), DRAW, SHORT, other)) == 6
+    assert not list(path.parent.iterdir())
+
+
+@pytest.mark.parametrize("steps", [3, 6, 500])
+@pytest.mark.parametrize(
+    ("loss", "culprit"),
+    [
+        (lambda error: error.square().mean(), "the loss is NaN"),
+        (lambda error: error.square().nanmean(), "the gradient of the loss is NaN"),
+    ],
+)
+def test_nan_stops_the_training_before_it_reaches_a_checkpoint(loss, culprit, steps, path):
+    def draw(numbers):
+        pair, flow = DRAW(numbers)
+        flow[..., 0] = torch.nan if numbers[0] >= 2 else 0
+        return pair, flow
+
+    config = replace(SHORT, steps=steps, validate_every=2 if steps < 100 else 0)
+    training = Training(make_network(), draw, config, path)
+    with pytest.raises(FloatingPointError, match=f"{culprit}.* step 3"):
+        learn(training, lambda flows, target: loss(flows[-1] - target))
+    assert training.step <= loop.CHECK_EVERY
+    assert not path.exists() or all(each.isfinite().all() for each in load_file(path).values())
+    with pytest.raises(ValueError, match="weights of this network contain NaN"):
+        predict_flow(training.network, *DRAW([0])[0][0])
+
+
+def test_the_steps_take_several_glaciers_in_turn():
+    draws = [MovedTextures(size).draw for size in (32, 40, 48)]
+    training, sides = Training(make_network(), draws, SHORT), []
+    for pair, flow in training:
+        sides.append(pair.shape[-1])
+        training.update(sequence_loss(training.predict(pair), flow))
+    assert sides == [32, 40, 48, 32, 40, 48]
+
+
+def test_glaciers_whose_images_are_prepared_differently_are_refused():
+    sources = [MovedTextures(32), MovedTextures(32)]
+    for source, name in zip(sources, ("sobel", "none"), strict=True):
+        source.card = {"chain": Chain(filter=name).model_dump_json()}
+    with pytest.raises(ValueError, match="different filters"):
+        Training(make_network(), [source.draw for source in sources], SHORT)
 
 
 def test_a_checkpoint_is_not_taken_for_weights(path):
