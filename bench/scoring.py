@@ -73,16 +73,30 @@ def read_sites(name: str, crs: str) -> pd.DataFrame:
     return sites.assign(x=x, y=y)
 
 
-def read_cells(glacier: str) -> pd.DataFrame:
+def read_cells(glacier: str, slowest: float = FAST) -> pd.DataFrame:
     """Read the fast cells of the map of Millan et al. (2022)."""
     cells = pd.read_csv(fetch_set(MILLAN) / f"{glacier}.csv")
-    return cells[np.hypot(cells.vx, cells.vy) > FAST]
+    return cells[np.hypot(cells.vx, cells.vy) > slowest]
 
 
 @cache
 def open_glacier(name: str) -> xr.Dataset:
     """Load the real scenes of a Swiss glacier."""
     return gdiv.open_stack(fetch_stack(name)).load()
+
+
+def choose_rhone_scenes() -> dict[str, xr.Dataset]:
+    """Select the six choices of scenes of ``choices.py`` from the folder of the Rhone Glacier."""
+    cube = open_glacier("rhone")
+    years = cube.time.dt.year.values
+    return {
+        "all": cube,
+        "near-infrared": cube.sel(band=["B08"]),
+        "2016-2017": cube.isel(scene=np.isin(years, (2016, 2017))),
+        "2017-2018": cube.isel(scene=np.isin(years, (2017, 2018))),
+        "odd": cube.isel(scene=np.s_[::2]),
+        "even": cube.isel(scene=np.s_[1::2]),
+    }
 
 
 def mean_with_interval(values: Any) -> list[float]:
