@@ -5,6 +5,6 @@
 - The joint recipe (`joint_recipe.py`): `joint_labels.py` takes frames and labels from the stack,
   `joint_costs.py` correlates the frames, `joint_network.py` is the network, `joint_training.py`
   draws its tiles, and `joint_prediction.py` makes the map.
-- Both: `layers.py`, `weights.py`, and the loop of `training.py` with `batches.py`, `passes.py`,
-  `loss.py`, `optimiser.py` and `checkpoints.py`. `graphs.py` speeds it up on a GPU.
+- Both: `layers.py`, `weights.py`, and the loop of `training.py` with `batches.py`,
+  `forward_pass.py`, `loss.py`, `optimiser.py` and `checkpoints.py`. `cuda_graphs.py` speeds it up.
 """

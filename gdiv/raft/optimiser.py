@@ -5,7 +5,7 @@ from typing import Any
 
 import torch
 
-from gdiv.raft.graphs import Replayed, Tensors
+from gdiv.raft.cuda_graphs import Replayed, Tensors
 
 #: Momentum of Muon.
 MOMENTUM = 0.9

@@ -35,10 +35,10 @@ from gdiv.raft import checkpoints
 from gdiv.raft.any_network import name_layers
 from gdiv.raft.batches import Batch, Batches, Draw, check_batches
 from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
+from gdiv.raft.forward_pass import ForwardPass
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.optimiser import Muon
 from gdiv.raft.paper_network import Raft
-from gdiv.raft.passes import Passes
 from gdiv.raft.weights import check_runnable
 
 #: The learning rate warms up over one in this many steps, as in RAFT (Teed and Deng 2020).
@@ -173,7 +173,7 @@ class Training:
         self._initial_generators = checkpoints.copy_generators(self._device)
         self.network = network.to(self._device)
         bfloat16 = config.bf16 and supports_bfloat16(self._device)
-        self._passes = Passes(self.network, self._device, bfloat16)
+        self._forward = ForwardPass(self.network, self._device, bfloat16)
         self._start()
         # Samples can state how their images were prepared, which every later use must repeat.
         vars(network)["card"] = getattr(network, "card", {}) | self._batches.card
@@ -217,7 +217,7 @@ class Training:
                 elif self.step % CHECK_EVERY == 0:
                     self._require_finite()
                 bar.update(self.step - bar.n)
-        self._passes.forget()
+        self._forward.forget()
         self.network.cpu().eval()
         if self._path is not None and not self._caller:
             self._path.unlink(missing_ok=True)
@@ -253,8 +253,8 @@ class Training:
         # A graph holds the activations of one prediction, so further ones of a step run without.
         if self._is_first_prediction and torch.is_grad_enabled():
             self._is_first_prediction = False
-            return self._passes.replay(inputs)
-        return self._passes.run(inputs)
+            return self._forward.replay(inputs)
+        return self._forward.run(inputs)
 
     def update(self, loss: torch.Tensor) -> None:
         """Compute the gradient of a loss, clip it, and update the weights.
@@ -306,7 +306,7 @@ class Training:
         self._require_finite()
         self.network.eval()
         errors = [
-            (self._passes.run(inputs)[-1] - target).norm(dim=1).nanmean()
+            (self._forward.run(inputs)[-1] - target).norm(dim=1).nanmean()
             for inputs, target in self._validation
         ]
         self.network.train()

@@ -228,13 +228,12 @@ def is_retired(sizes: dict[str, Any]) -> bool:
     return is_pretrained or sizes.get("stride") == 2 or any(map(sizes.get, SWITCHES))
 
 
-def check_runnable(network: torch.nn.Module) -> None:
+def check_runnable(network: object) -> None:
     """Refuse a network that cannot predict, before any work is planned with it."""
     if isinstance(network, RetiredNetwork):
         raise RetiredNetworkError
-    if not isinstance(network, torch.nn.Module):
-        return
-    finite = [each.isfinite().all() for each in network.parameters()]
+    weights = network.parameters() if isinstance(network, torch.nn.Module) else []
+    finite = [each.isfinite().all() for each in weights]
     if finite and not torch.stack(finite).all():
         raise ValueError(
             "the weights of this network contain NaN or infinite values, so its training has "

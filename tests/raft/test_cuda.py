@@ -115,7 +115,7 @@ def test_recorded_and_plain_passes_have_one_gradient_also_with_two_predictions(w
         plain = deepcopy(training.network)
         expected = loss_of(lambda images, net=plain: net(*images.chunk(2, 1)), pair, target)
         loss = loss_of(training.predict, pair, target)
-        assert any(training._passes._recorded.values())
+        assert any(training._forward._recorded.values())
         found = torch.autograd.grad(loss, list(training.network.parameters()), retain_graph=True)
         assert_near(
             flatten(found), flatten(torch.autograd.grad(expected, plain.parameters())), 1e-2

@@ -2,6 +2,7 @@
 
 from contextlib import nullcontext
 from functools import cache
+from itertools import islice
 from types import SimpleNamespace
 
 import pytest
@@ -14,8 +15,11 @@ from velocity_fields import make_pair_table
 from gdiv.catalog import Chain
 from gdiv.raft import device, pair_maps, training as loop
 from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
+from gdiv.raft.joint_network import Costs, JointRaft
+from gdiv.raft.loss import sequence_loss, valid_pixels
 from gdiv.raft.optimiser import Muon
 from gdiv.raft.pair_maps import predict_pairs
+from gdiv.raft.pair_samples import MovingSamples, Tile
 from gdiv.raft.paper_network import new_network
 
 
@@ -87,6 +91,46 @@ def test_drawing_and_training_need_no_float64_which_mps_lacks(tmp_path):
         config = loop.TrainConfig(steps=1, batch=2)
         train(make_network(), MovedTextures().draw, config, tmp_path / "state")
     assert not doubles
+
+
+class Waits(TorchDispatchMode):
+    """Lists the calls that would make Python wait for a GPU, and that no graph can record."""
+
+    def __init__(self):
+        super().__init__()
+        self.calls = []
+
+    def __torch_dispatch__(self, operator, types, arguments=(), options=None):
+        name = operator.__name__.partition(".")[0]
+        is_from_list = name == "lift_fresh" and arguments[0].ndim
+        if is_from_list or name in ("_local_scalar_dense", "nonzero", "masked_select"):
+            self.calls.append(name)
+        return operator(*arguments, **(options or {}))
+
+
+@pytest.mark.parametrize("preset", ["narrow", "paper"])
+def test_a_usual_step_reads_no_value_and_makes_no_tensor_from_a_list(preset, tmp_path, monkeypatch):
+    # AdamW reads its counters, but keeps them on the CPU.
+    monkeypatch.setattr(torch.optim.AdamW, "step", lambda _: None)
+    monkeypatch.setattr(loop, "CHECKPOINT_SECONDS", 1e6)
+    images, labels = torch.rand(2, 80, 80).numpy(), torch.ones(1, 2, 80, 80).numpy()
+    tiles, chain = [Tile(0, 8, 8, 1, "train")], Chain(shifts=3)
+    samples = MovingSamples(images, [(0, 1)], labels, tiles, 64, 0, labels[:, 0] > 0, chain, 0, {})
+    samples.images, samples.labels = torch.tensor(images), torch.tensor(labels)  # as on a GPU
+    network, config = new_network(preset, refinements=1), loop.TrainConfig(steps=3, batch=2)
+    training = loop.Training(network, samples.draw, config, tmp_path / "state", title="")
+    with Waits() as waits:
+        for pair, label in islice(training, 2):
+            training.update(sequence_loss(training.predict(pair), label, valid_pixels(pair, label)))
+    assert training.step == 2 and waits.calls == []
+
+
+def test_the_joint_raft_can_be_recorded():
+    planes = (torch.rand(1, 4, 4, side, side) for side in (25, 15, 15))
+    costs, network = Costs(*planes, torch.ones(1, 32, 32)), JointRaft()
+    with Waits() as waits:
+        torch.stack(network(costs)).sum().backward()
+    assert waits.calls == [] and all(each.grad is not None for each in network.parameters())
 
 
 def test_a_given_network_matches_on_the_gpu_and_stays_where_it_is(monkeypatch):

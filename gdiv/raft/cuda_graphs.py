@@ -5,6 +5,7 @@ them. A graph repeats the same kernels on the same memory, so it suits only code
 depends on nothing but the shapes of its inputs. On other devices, the code is simply called.
 """
 
+import gc
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
@@ -32,7 +33,7 @@ class Replayed:
         if key not in self._graphs:
             if not inputs[0].is_cuda or len(self._graphs) == MAX_GRAPHS:
                 return self._function(inputs)
-            fixed = [each.clone() for each in inputs]
+            fixed: Tensors = [each.clone() for each in inputs]
             _warm_up(lambda: self._function(fixed))
             self._graphs[key] = fixed, *_record(lambda: self._function(fixed))
         fixed, graph, results = self._graphs[key]
@@ -108,6 +109,7 @@ def _warm_up(run: Callable[[], object]) -> None:
 def _record[Result](
     run: Callable[[], Result], pool: Any = None
 ) -> tuple[torch.cuda.CUDAGraph, Result]:
+    gc.collect()  # freeing an old graph would abort the recording
     graph = torch.cuda.CUDAGraph()
     # Other threads, such as Dask's, may use the GPU meanwhile.
     with torch.cuda.graph(graph, pool, capture_error_mode="thread_local"):

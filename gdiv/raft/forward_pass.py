@@ -7,11 +7,11 @@ import torch
 from torch import Tensor, nn
 
 from gdiv.raft.any_network import is_built_in, run_on_pairs
-from gdiv.raft.graphs import MAX_GRAPHS, RecordedPass, Tensors
+from gdiv.raft.cuda_graphs import MAX_GRAPHS, RecordedPass, Tensors
 from gdiv.raft.joint_network import Costs
 
 
-class Passes:
+class ForwardPass:
     """Runs a network on the inputs of batches: pairs of images, or `Costs`.
 
     Only gdiv's unchanged networks are recorded. A user's may take decisions in Python, which a
@@ -28,7 +28,8 @@ class Passes:
         """Launch the kernels one by one; `call` stands in for the network."""
         with torch.autocast(self._device, torch.bfloat16, enabled=self._bfloat16):
             if torch.is_tensor(inputs):
-                return run_on_pairs(self._network, *inputs.chunk(2, dim=1), call)
+                reference, secondary = inputs.chunk(2, dim=1)
+                return run_on_pairs(self._network, reference, secondary, call)
             return list((call or self._network)(inputs))
 
     def replay(self, inputs: Any) -> list[Tensor]:
