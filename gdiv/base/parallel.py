@@ -64,6 +64,8 @@ _IDLE_POOLS: dict[tuple[int, int], ThreadPoolExecutor] = {}
 
 #: Environment variable of Dask with the address of the scheduler.
 ADDRESS = "DASK_SCHEDULER_ADDRESS"
+#: Host of a local cluster. Neither Dask's scheduler nor its dashboard asks for a login.
+LOOPBACK = "127.0.0.1"
 #: Seconds to wait for the scheduler and for its first worker.
 PATIENCE = 30.0
 #: Without workers: seconds between messages, and seconds after which the run is aborted.
@@ -341,7 +343,10 @@ def use_cluster(named: str) -> Iterator[None]:
                 from distributed import LocalCluster
             # The solvers use threads themselves, so a worker takes one task at a time.
             cluster = LocalCluster(
-                n_workers=int(number), threads_per_worker=1, dashboard_address=":0"
+                n_workers=int(number),
+                threads_per_worker=1,
+                host=LOOPBACK,
+                dashboard_address=f"{LOOPBACK}:0",
             )
             address = stack.enter_context(cluster).scheduler_address
         stack.enter_context(environment(**{ADDRESS: address or None}))

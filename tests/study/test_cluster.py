@@ -5,6 +5,7 @@ from collections import Counter
 from contextlib import suppress
 from pathlib import Path
 
+import psutil
 import pytest
 import xarray as xr
 from dask.utils import key_split
@@ -30,13 +31,15 @@ from gdiv.scenes.outlines import read_outline
 from gdiv.study.opening import open_study
 from gdiv.twin.rendering import render_twin
 
+LOCAL = "127.0.0.1:0"
+
 pytestmark = [pytest.mark.enable_socket, pytest.mark.timeout(600)]
 
 
 @pytest.fixture
 def workers(monkeypatch):
     """Two worker processes, named by the environment."""
-    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=":0") as started:
+    with LocalCluster(n_workers=2, threads_per_worker=1, dashboard_address=LOCAL) as started:
         monkeypatch.setenv(ADDRESS, started.scheduler_address)
         yield started
         with suppress(ValueError):  # there is none
@@ -118,7 +121,7 @@ def test_an_unreachable_scheduler_gives_one_message(tiny, monkeypatch):
 @pytest.mark.slow
 def test_a_cluster_without_workers_gives_one_message(monkeypatch):
     monkeypatch.setattr(parallel, "PATIENCE", 1.0)
-    with LocalCluster(n_workers=0, dashboard_address=":0") as empty:
+    with LocalCluster(n_workers=0, dashboard_address=LOCAL) as empty:
         monkeypatch.setenv(ADDRESS, empty.scheduler_address)
         with pytest.raises(StudyError, match="has no worker; start one"):
             connect()
@@ -144,6 +147,23 @@ def test_a_local_cluster_is_started_and_closed_even_after_an_error():
         assert count_threads() == 1
         raise StudyError("a notebook failed")
     assert client.status == "closed"
+
+
+def list_listening():
+    """List the addresses on which this process and its children accept connections."""
+    processes = [psutil.Process(), *psutil.Process().children(recursive=True)]
+    sockets = [socket for process in processes for socket in process.net_connections()]
+    return {socket.laddr for socket in sockets if socket.status == psutil.CONN_LISTEN}
+
+
+@pytest.mark.slow
+@pytest.mark.push
+def test_a_local_cluster_listens_only_on_this_machine():
+    before = list_listening()
+    with use_cluster("local:1"):
+        opened = list_listening() - before
+    assert len(opened) >= 3, "the scheduler, its dashboard and a worker"
+    assert {address.ip for address in opened} == {"127.0.0.1"}
 
 
 @pytest.mark.slow

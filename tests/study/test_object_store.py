@@ -90,7 +90,7 @@ def test_cleaning_removes_a_store_unless_the_user_has_a_dataset_there(tiny, stor
 @pytest.mark.push
 def test_workers_write_and_read_an_object_store(bucket, tiny):
     tiny.run("01", store=f"{bucket}/run")
-    with LocalCluster(n_workers=1, dashboard_address=":0") as cluster, Client(cluster):
+    with LocalCluster(n_workers=1, dashboard_address="127.0.0.1:0") as cluster, Client(cluster):
         pairs = make_counted_pairs([], 4)
         assert tiny.begin("03").save("paper-labels", pairs).u.sum() == pairs.u.size
 
