@@ -100,7 +100,6 @@ ANSWER = {
     "area": ("km²", "area of all ice"),
     "rough": ("1", "fraction of the trusted ice whose error exceeds half its speed"),
     "below": ("m/yr", "limit of the mean speed of ice that is measured as still"),
-    "is_stack": ("1", "1 if it is the stack, and 0 if the study has none"),
     "is_seasonal": ("1", "1 if its speeds are those of a part of the year"),
 }
 #: Characters of a line in the terminal, and of a heading there.
@@ -204,12 +203,13 @@ def publish_page(study: Study, scores: pd.DataFrame, picture: bytes | None = Non
     str
         The answer of the study: the map to quote, and its mean speed.
     """
-    report, summary = (study.read_file(f"{STACK}/{name}") for name in (REPORT, "summary.json"))
-    claims = list_answer(json.loads(summary)) | _list_scores(scores)
+    report = study.read_file(f"{STACK}/{REPORT}")
+    summary = json.loads(study.read_file(f"{STACK}/summary.json"))
+    claims = list_answer(summary) | _list_scores(scores)
     with study.writing(CLAIMS) as path:
         path.write_text(json.dumps(claims, indent=1, ensure_ascii=False), encoding="utf-8")
 
-    has_result = claims["answer.is_stack"]["value"]
+    has_result = not summary.get("verdict")
     lead = (
         tag("p", tag("b", QUOTE), f" {OTHERS}", class_="lead") if has_result else tag("p", NO_MAP)
     )
@@ -243,7 +243,6 @@ def list_answer(summary: dict[str, Any]) -> dict[str, Any]:
     values = {} if summary.get("verdict") else dict(summary.get("trusted_ice", {}))
     if "below" in values:  # the speeds of still ice are noise
         values |= dict.fromkeys(("speed", "error", "fast"))
-    values["is_stack"] = not summary.get("verdict")
     if values.pop("during", None):
         values["is_seasonal"] = True
     return {

@@ -104,4 +104,4 @@ def test_a_study_without_a_result_states_no_speed(tmp_path):
     answer, claims = answer_of(tmp_path, make_map(), verdict="the scenes show no motion")
     assert answer.startswith("Quote no map")
     assert "m/yr" not in answer
-    assert claims == {"answer.is_stack": 0}
+    assert claims == {}
