@@ -23,6 +23,7 @@ import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import hash_file
 from gdiv.base.safe_writing import write_json
+from gdiv.catalog import CatalogError
 from gdiv.command import main
 from gdiv.study.upkeep import check_study, clean_study
 
@@ -206,7 +207,46 @@ def test_cleaning_leaves_the_results_that_are_no_longer_made(release, unpack, tm
     retired = set(folder.glob("data/mosaic-*"))
     left = clean_study(folder)
     assert set(folder.glob("data/mosaic-*")) == retired
-    assert not [name for name in left if name.startswith(("run.", "data/pairs.", "data/cube."))]
+    recorded = [name for name in left if name.startswith(("run.", "data/pairs.", "data/cube."))]
+    assert bool(recorded) == (release == "0.1.0"), "which has no hashes to show an edit"
+
+
+@pytest.mark.parametrize("release", ["0.1.0", "a2a72c4"])
+@pytest.mark.parametrize(
+    ("profile", "source"), [("smoke", ""), ("composites", ""), ("full", "twin")]
+)
+def test_a_twin_under_a_real_key_opens_by_its_arguments_as_a_twin(release, profile, source, unpack):
+    study = gdiv.open_study("mer-de-glace", profile, source, unpack(release) / "run")
+    assert study.open("masks").glacier.any() and study.subject == "synthetic Mer de Glace"
+    stated = read_plainly(study.folder / "products" / "velocity.zarr").attrs
+    assert stated["source"].endswith(study.source.label)
+    assert study.provenance()["licence"] == stated["licence"]
+
+
+@pytest.mark.parametrize(
+    ("collections", "image", "key"),
+    [
+        (["sentinel-2-l2a"], "nir", "earth-search"),
+        (["sentinel-2-l2a", "sentinel-2-c1-l2a"], "nir", "earth-search-c1"),
+        (["sentinel-2-l2a"], "B08", "planetary-computer"),
+    ],
+)
+def test_an_earlier_study_names_the_archive_of_its_items(collections, image, key, tmp_path):
+    store_as_format_0(tmp_path, "masks", {})
+    assets = {image: {"href": "https://archive.example/scene.tif"}}
+    items = [{"collection": collection, "assets": assets} for collection in collections]
+    write_json(tmp_path / "data" / "items.json", {"features": items})
+    study = gdiv.open_study("mer-de-glace", "full", workspace=tmp_path)
+    assert study.source == gdiv.load_catalog().sources[key]
+
+
+def test_a_retired_profile_begins_no_study(tmp_path):
+    store_as_format_0(tmp_path, "masks", {})
+    for call in (gdiv.begin_study, gdiv.run_study):
+        with pytest.raises(CatalogError, match="no profile 'composites'"):
+            call("mer-de-glace", "composites", workspace=tmp_path)
+    with pytest.raises(CatalogError, match="no profile 'composites'"):
+        gdiv.open_study("mer-de-glace", "composites", workspace=tmp_path / "new")
 
 
 def store_as_format_0(folder, name, variables, crs=32632, coords=None, **attributes):

@@ -144,9 +144,8 @@ def _find_network_fault(error: BaseException | None) -> str:
     return ""
 
 
-def not_writable(folder: Path, error: OSError, option: str = "--workspace") -> StudyError:
-    """Error for a folder without write permission; `option` names the folder in the command."""
+def not_writable(folder: Path, error: OSError) -> StudyError:
+    """Make the error for a folder without write permission."""
     return StudyError(
-        f"cannot write to {folder} ({error.strerror or error}); "
-        f"choose a writable folder: {option} DIR"
+        f"cannot write to {folder} ({error.strerror or error}); choose a writable folder: -o DIR"
     )

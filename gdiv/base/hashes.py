@@ -14,10 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from gdiv.base.files import Location, cache_folder, hash_file, hash_parts, list_files, read_record
-from gdiv.base.safe_writing import write_json
 
 #: Bytes from which a hash is noted; a smaller file is hashed in about a millisecond.
 LARGE = 2**19
+#: Folder of these notes in the cache.
+HASHES = "hashes"
 #: Nanoseconds within which two edits can get the same time, on usual disks and on those that count
 #: whole seconds.
 FINE_TICK, COARSE_TICK = 2 * 10**7, 2 * 10**9
@@ -41,6 +42,8 @@ MEANINGFUL = re.compile(rb"<(SRS|GeoTransform|GCPList|NoDataValue|Offset|Scale)\
 #: The files of a Zarr store, in both of its formats. JupyterLab and file managers add others.
 STORE_METADATA = ("zarr.json", ".zarray", ".zattrs", ".zgroup", ".zmetadata")
 STORE_FILES = r"([^/]+/)?(zarr\.json|\.z(array|attrs|group|metadata))|[^/]+/(c(/\d+)*|[\d.]+)"
+#: Suffix of a store that is being written to an object store.
+DRAFT_SUFFIX = ".part"
 #: What such programs add to any other folder.
 FOREIGN = re.compile(
     r"(\.aux\.xml|\.DS_Store|Thumbs\.db|desktop\.ini|\.directory)$|(^|/)\.(_|ipynb_checkpoints/)",
@@ -70,7 +73,7 @@ def measure(path: Location, is_thorough: bool = False) -> Measure:
         digest = hash_file
     if isinstance(path, Path) and path.is_file():
         return [1, path.stat().st_size, digest(path)[:16]]
-    sizes = {name: size for name, size in list_files(path).items() if _is_own(path, name)}
+    sizes = {name: size for name, size in list_files(path).items() if is_measured(path, name)}
 
     def hash_some(names: list[str]) -> str:
         return hash_parts(repr([sizes, [digest(path / name)[:16] for name in names]]))[:16]
@@ -86,8 +89,9 @@ def measure(path: Location, is_thorough: bool = False) -> Measure:
     return [len(sizes), sum(sizes.values()), metadata, hash_values(checksums)]
 
 
-def _is_own(folder: Location, name: str) -> bool:
-    if folder.suffix == ".zarr":
+def is_measured(folder: Location, name: str) -> bool:
+    """Check whether a file belongs to the content of its store or folder."""
+    if folder.suffix in (".zarr", DRAFT_SUFFIX):
         return re.fullmatch(STORE_FILES, name) is not None
     return FOREIGN.search(name) is None
 
@@ -103,7 +107,7 @@ def describe_damage(path: Location, recorded: Measure, is_thorough: bool = False
         # A fault of the disk changes no time, so the command that repairs it would trust the notes.
         for file in (path, *path.rglob("*")):
             with suppress(OSError):
-                _locate_note(file).unlink()
+                locate_note(HASHES, file).unlink()
     if found[0] != recorded[0]:
         return f"it has {found[0]} files instead of {recorded[0]}"
     if found[1] != recorded[1]:
@@ -116,7 +120,7 @@ def hash_once(path: Path) -> str:
     state = path.stat()
     if state.st_size < LARGE:
         return hash_file(path)
-    note = _locate_note(path)
+    note = locate_note(HASHES, path)
     # Unlike the time of modification, that of the last change cannot be set back. Windows gives the
     # time of creation instead, so an edit that keeps the size and the time passes there.
     seen = [state.st_size, state.st_mtime_ns, state.st_ctime_ns, state.st_ino]
@@ -128,12 +132,13 @@ def hash_once(path: Path) -> str:
     digest = hash_file(path)
     if is_settled:
         with suppress(OSError):  # without a cache, the file is read each time
-            write_json(note, {"seen": seen, "hash": digest})
+            note.write_text(json.dumps({"seen": seen, "hash": digest}), encoding="utf-8")
     return digest
 
 
-def _locate_note(path: Path) -> Path:
-    return cache_folder("hashes") / f"{hash_parts(os.fsencode(path.resolve()))[:32]}.json"
+def locate_note(kind: str, path: Path) -> Path:
+    """Name the file in the user's cache that holds one kind of note on a path."""
+    return cache_folder(kind) / f"{hash_parts(os.fsencode(path.resolve()))[:32]}.json"
 
 
 def list_folder(folder: Path) -> dict[str, Path]:

@@ -1,7 +1,8 @@
 """Write files so that no failure and no mistaken name destroys an earlier one.
 
-`write_results` writes every result, and `write_result` is its form for one file. Caches and
-records, whose names no user chooses, need only `replacing`.
+`write_results` writes every result, and `write_result` is its form for one file. They refuse a file
+of another origin, and keep a file of gdiv that has been edited. Caches, whose names no user
+chooses, need only `replacing`.
 """
 
 import errno
@@ -16,18 +17,21 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
+from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from gdiv.base.errors import ForeignFileError, StudyError, not_writable
-from gdiv.base.files import ZARR_ROOT, Location
+from gdiv.base.files import ZARR_ROOT, Location, list_files
+from gdiv.base.hashes import measure
+from gdiv.base.ownership import is_as_written, is_link, list_added, note_written
 
 if TYPE_CHECKING:
     from geopandas import GeoDataFrame
 
 #: Content of a file, or a function that writes a file or a store to the path that it is given.
 type Content = bytes | str | Callable[[Path], object]
-#: Test of an existing file or store: True if gdiv made it, so that it may be replaced.
+#: Test of an existing file or store: True if gdiv made it, whether or not it was edited since.
 type IsOwn = Callable[[Path], bool]
 #: Bytes at the beginning of a file within which its mark stands.
 HEAD = 65_536
@@ -37,6 +41,12 @@ RENAME_PAUSES = (0.01, 0.05, 0.2, 1.0)
 PART = r"\.\d+-\d+\.(part|old)(\..*)?"
 #: File that is locked while a command works in a folder.
 LOCK = "run.lock"
+#: Folder that keeps the files that gdiv has replaced.
+REPLACED = "replaced"
+#: Errors of a full disk, of a quota, and of a limit on the size of files.
+NO_SPACE = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+#: Bytes with which a disk is tested after a failed write.
+PROBE_BYTES = 2**20
 
 
 def write_results(
@@ -53,26 +63,68 @@ def write_results(
     for path in paths:
         require_replaceable(path, is_own)
     stale = [path for path in stale if path.exists() and is_own(path)]
+    is_noted = is_own is not is_kept_elsewhere  # a folder of results has its own record
 
     finished = {path: temporary_name(path) for path in paths}
     try:
         # 2. Finish every new file beside its place. The earlier ones can be read meanwhile.
         for partial, content in zip(finished.values(), contents.values(), strict=True):
-            partial.parent.mkdir(parents=True, exist_ok=True)
-            remove(partial)
-            if callable(content):
-                content(partial)
-            elif isinstance(content, str):
-                partial.write_text(content, encoding="utf-8", errors="replace")
-            else:
-                partial.write_bytes(content)
+            _write_content(partial, content)
+        measures = {path: measure(finished[path], is_thorough=True) for path in paths if is_noted}
 
-        # 3. Only then move the earlier files aside.
-        _swap_together(finished, stale)
+        # 3. Only then move the earlier files aside. Those that may have been edited are kept.
+        place = folder / name_place(folder)
+        edited = [path for path in (*paths, *stale) if is_noted and _may_be_edited(path)]
+        _swap_together(finished, stale, {path: place / path.relative_to(folder) for path in edited})
     finally:
         for partial in finished.values():
             remove(partial)
+
+    for path, measured in measures.items():
+        note_written(path, measured)
+    if edited:
+        print(f"earlier files that you may have edited are kept in {place}")
     return paths
+
+
+def _write_content(path: Path, content: Content) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    remove(path)
+    if isinstance(content, str):
+        path.write_text(content, encoding="utf-8", errors="replace")
+    elif isinstance(content, bytes):
+        path.write_bytes(content)
+    else:
+        try:
+            content(path)
+        except OSError as error:
+            if error.errno not in NO_SPACE:
+                _require_space(path)
+            raise
+
+
+def _require_space(failed: Path) -> None:
+    """Raise the system's error if a file cannot grow; HDF5 reports other causes for a full disk."""
+    try:
+        with failed.open("ab") as file:
+            file.write(os.urandom(PROBE_BYTES))  # some disks compress zeros
+    except OSError as error:
+        if error.errno in NO_SPACE:
+            raise OSError(error.errno, error.strerror, str(failed.parent)) from None
+
+
+def _may_be_edited(path: Path) -> bool:
+    return path.exists() and not _is_empty(path) and not is_as_written(path)
+
+
+def _is_empty(path: Path) -> bool:
+    return not any(path.iterdir()) if path.is_dir() else not path.stat().st_size
+
+
+def name_place(folder: Path) -> str:
+    """Name a new subfolder for the replaced files of a folder, after the present time."""
+    now = f"{datetime.now().astimezone():%Y-%m-%d_%H%M%S}"
+    return f"{REPLACED}/{free_name(folder / REPLACED / now).name}"
 
 
 def write_result(path: str | Path, content: Content, is_own: IsOwn) -> Path:
@@ -88,9 +140,8 @@ def require_replaceable(path: Path, is_own: IsOwn) -> None:
     """Raise a `ForeignFileError` unless a path is free, empty or gdiv's; long work checks first."""
     if not path.exists():
         return
-    is_empty = not any(path.iterdir()) if path.is_dir() else not path.stat().st_size
     is_device = not (path.is_dir() or path.is_file())
-    if is_device or not (is_empty or is_own(path)):
+    if is_device or not (_is_empty(path) or is_own(path)):
         raise ForeignFileError(
             f"{path} exists, and holds something other than such a result of gdiv; choose another "
             "name, or move it away"
@@ -120,17 +171,24 @@ def temporary_name(path: Path, state: str = "part") -> Path:
     return path.with_name(f"{path.stem}.{owner}.{state}{path.suffix}")
 
 
-def _swap_together(finished: Mapping[Path, Path], stale: list[Path]) -> None:
-    """Give finished files their names; after a failure, every earlier file has its name again."""
-    if len(finished) == 1 and not stale:  # its name is never free, not even after a kill
+def _swap_together(
+    finished: Mapping[Path, Path], stale: list[Path], kept: Mapping[Path, Path]
+) -> None:
+    """Give finished files their names; after a failure, every earlier file has its name again.
+
+    `kept` has the new paths of those earlier files that are not removed.
+    """
+    if len(finished) == 1 and not stale and not kept:  # its name is never free, even after a kill
         ((path, partial),) = finished.items()
         swap(partial, path)
         return
     earlier = [path for path in (*finished, *stale) if os.path.lexists(path)]
     with ExitStack() as undo:
         for path in earlier:
-            rename(path, temporary_name(path, "old"))
-            undo.callback(rename, temporary_name(path, "old"), path)
+            aside = kept.get(path, temporary_name(path, "old"))
+            aside.parent.mkdir(parents=True, exist_ok=True)
+            rename(path, aside)
+            undo.callback(rename, aside, path)
         for path, partial in finished.items():
             rename(partial, path)
             undo.callback(remove, path)
@@ -204,17 +262,12 @@ def _move_by_copying(source: Path, target: Path) -> None:
     remove(source)
 
 
-def remove_parts(folder: Path, names: Iterable[str] | None = None) -> None:
-    """Remove what a killed `replacing` has left of the files `names`, by default of any file.
-
-    The caller must hold the lock of the folder.
-    """
-    stems = ".+"
-    if names is not None:
-        stems = "|".join(re.escape(each) for name in names for each in (name, Path(name).stem))
+def remove_parts(folder: Path, names: Iterable[str]) -> None:
+    """Remove what a killed `replacing` has left of some files; the folder must be locked."""
+    stems = "|".join(re.escape(each) for name in names for each in (name, Path(name).stem))
     for path in list(folder.glob("*")):
         if re.fullmatch(f"({stems}){PART}", path.name):
-            remove(path)
+            remove_own(path)
 
 
 def remove(path: Location) -> None:
@@ -230,6 +283,35 @@ def remove(path: Location) -> None:
         shutil.rmtree(path, ignore_errors=True)
     else:
         path.unlink(missing_ok=True)
+
+
+def remove_own(path: Location) -> None:
+    """Remove a file or store of gdiv, but leave a link and the files that were added to a store."""
+    if is_link(path):
+        return
+    added = set(list_added(path))
+    if not added:
+        remove(path)
+        return
+    own = list_files(path).keys() - added
+    for name in sorted(own, key=lambda name: name != ZARR_ROOT):  # without it, no store opens
+        (path / name).unlink()
+    if isinstance(path, Path):
+        remove_empty_folders(path)
+
+
+def remove_scratch(store: Path) -> None:
+    """Remove a temporary store with its unfinished copies, and then its folder if that is empty."""
+    remove_parts(store.parent, [store.name])
+    remove_own(store)
+    remove_empty_folders(store.parent)
+
+
+def remove_empty_folders(root: Path) -> None:
+    """Remove the folders below `root` that hold no file, and then `root` if it is empty."""
+    for path in sorted([root, *root.rglob("*")], reverse=True):
+        with suppress(OSError):  # it is a file, or has one
+            path.rmdir()
 
 
 def publish(source: Location, target: Location) -> None:
@@ -293,32 +375,32 @@ def under_ascii_name(path: Path) -> Iterator[Path]:
 
 
 @contextmanager
-def locked(
-    folder: Path, wait: bool = False, option: str = "--workspace", keep_file: bool = True
-) -> Iterator[None]:
-    """Lock an existing folder; if another run uses it, `wait` or raise a `StudyError`.
+def locked(folder: Path) -> Iterator[None]:
+    """Lock an existing folder; if another run uses it, raise a `StudyError`.
 
     The operating system releases the lock when the process ends for any reason, so a killed run
-    leaves no stale lock. `option` is for the message. Without `keep_file`, the file of the lock is
-    removed at the end.
+    leaves no stale lock.
     """
     from filelock import FileLock, Timeout  # slow to import
 
-    lock = FileLock(folder / LOCK, blocking=wait)
+    lock = FileLock(folder / LOCK, blocking=False)
     try:
+        with suppress(FileNotFoundError):  # another run has just ended
+            require_replaceable(folder / LOCK, is_own=lambda _: False)  # a lock is an empty file
         lock.acquire()
     except Timeout:
         raise StudyError(
             f"{folder} is in use by another run; wait for it, stop it, or name another folder: "
-            f"{option} DIR"
+            "-o DIR"
         ) from None
+    except ForeignFileError:
+        raise
     except OSError as error:
         if error.errno not in (errno.ENOLCK, errno.ENOTSUP):  # some network disks have no locks
-            raise not_writable(folder, error, option) from None
+            raise not_writable(folder, error) from None
     try:
         yield
     finally:
-        if not keep_file:
-            with suppress(OSError):  # Windows refuses it, but removes the file with the lock
-                (folder / LOCK).unlink()
+        with suppress(OSError):  # Windows refuses it, but removes the file with the lock
+            (folder / LOCK).unlink()
         lock.release()

@@ -13,21 +13,22 @@ import shutil
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
-from datetime import datetime
 from itertools import chain, count
 from pathlib import Path
 from typing import Any
 
-from gdiv.base.errors import StudyError, listed, not_writable
+from gdiv.base.errors import ForeignFileError, StudyError, listed, not_writable
 from gdiv.base.files import Location, hash_parts, list_files, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
 from gdiv.base.hashes import describe_damage, measure
+from gdiv.base.ownership import is_unchanged
 from gdiv.base.safe_writing import (
     Content,
     free_name,
     has_mark,
     is_kept_elsewhere,
     locked,
+    name_place,
     publish,
     remove,
     remove_parts,
@@ -37,17 +38,11 @@ from gdiv.base.safe_writing import (
     write_results,
 )
 from gdiv.maps import SPEED_STYLE, TARGETS
-from gdiv.maps.stores import is_own_store
-
-#: Folder of the results that commands have replaced.
-REPLACED = "replaced"
 
 #: File of the record. It is not that of a run, because ``gdiv clean`` removes the folder of a run.
 CHECKSUMS = "checksums.json"
 #: Its keys for the checksum, and for a command that has not ended.
 CHECKSUM, UNFINISHED = "checksum", "unfinished"
-#: Option of the commands that names their output folder.
-OPTION = "-o"
 #: The year in the default name of an export.
 DATED = re.compile(r"-\d{4}")
 #: Default names of the files of ``gdiv series``.
@@ -65,8 +60,7 @@ class Replaced:
     name: str = ""
 
     def __post_init__(self) -> None:
-        now = f"{datetime.now().astimezone():%Y-%m-%d_%H%M%S}"
-        self.name = self.name or f"{REPLACED}/{free_name(self.folder / REPLACED / now).name}"
+        self.name = self.name or name_place(self.folder)
 
     @property
     def place(self) -> Path:
@@ -91,6 +85,17 @@ class Replaced:
             remove(source / name)
         return bool(present) and not self.overwrite
 
+    def keep(self, name: str) -> bool:
+        """Move a file that may be the user's to the place, even if results are overwritten."""
+        return replace(self, overwrite=False).set_aside([name])
+
+    def write_sealed(self, name: str, state: dict[str, Any]) -> None:
+        """Write a record in the folder; another one that is not as gdiv wrote it is kept."""
+        path = self.folder / name
+        if not is_sealed(path) and read_record(path) != {FORMAT_KEY: FORMAT} | state:
+            self.keep(name)
+        write_sealed(path, state)
+
     @contextmanager
     def linking(self, names: Iterable[str]) -> Iterator[bool]:
         """Give files a second name in the place, unless a block fails; yield whether there are any.
@@ -101,7 +106,7 @@ class Replaced:
         copies: list[Path] = []
         try:
             for name in present:
-                if measure(self.place / name) != measure(self.folder / name):
+                if not is_unchanged(self.folder / name, measure(self.place / name)):
                     copies.append(Path(str(_make_room(self.place / name))))
                     _link_all(self.folder / name, copies[-1])
             yield bool(present)
@@ -143,18 +148,18 @@ def _link(source: str | Path, target: str | Path) -> None:
 
 
 @contextmanager
-def holding(folder: Path, option: str = OPTION) -> Iterator[None]:
+def holding(folder: Path) -> Iterator[None]:
     """Create a folder of results and lock it; a second command there raises a `StudyError`.
 
-    `option` is the one that names the folder. A refused command leaves no empty folder.
+    A refused command leaves no empty folder.
     """
     is_new = not folder.exists()
     try:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
-        raise not_writable(folder, error, option) from None
+        raise not_writable(folder, error) from None
     try:
-        with locked(folder, option=option, keep_file=False):
+        with locked(folder):
             yield
     finally:
         with suppress(OSError):  # it has files
@@ -183,9 +188,14 @@ def write_outputs(
         replaced = replace(replaced, name=past["place"])
 
     # 1. Keep the earlier files. Only gdiv's own are discarded, if they are repeated or on request.
-    discarded = _list_untouched(folder) if is_repeated or replaced.overwrite else []
+    discardable = recorded if is_repeated or replaced.overwrite else {}
+    discarded = [
+        name
+        for name, measured in discardable.items()
+        if is_unchanged(folder / name, measured, is_thorough=True)
+    ]
     kept = [name for name in names if name not in discarded]
-    if "measures" not in past:  # a damaged record, or the user's file of that name
+    if not is_sealed(folder / CHECKSUMS):  # an edited record, or the user's file of that name
         kept.append(CHECKSUMS)
     try:
         folder.mkdir(exist_ok=True)
@@ -207,12 +217,6 @@ def write_outputs(
         print(f"made from the earlier result: {listed(exports)}; repeat the commands that did so")
     if is_kept:
         print(f"earlier results are kept in {replaced.place}")
-
-
-def _list_untouched(folder: Path) -> list[str]:
-    """List the recorded files that are undamaged, and the stores without a file of the user."""
-    intact = [name for name, fault in check_outputs(folder).items() if not fault]
-    return [name for name in intact if (folder / name).is_file() or is_own_store(folder / name)]
 
 
 @contextmanager
@@ -259,7 +263,7 @@ def not_written(folder: Path, error: OSError) -> StudyError:
     )
     return StudyError(
         f"cannot write to {folder} ({error.strerror or error}); {fix} and repeat the command, "
-        f"or else name another folder: {OPTION} DIR"
+        "or else name another folder: -o DIR"
     )
 
 
@@ -299,7 +303,27 @@ def read_sealed(path: Path) -> dict[str, Any]:
 def write_sealed(path: Path, state: dict[str, Any]) -> None:
     """Write a record with its format and its checksum."""
     state = {FORMAT_KEY: FORMAT} | state
+    state.pop(CHECKSUM, None)
     write_json(path, state | {CHECKSUM: _checksum(state)})
+
+
+def is_sealed(path: Path) -> bool:
+    """Check that a record is as `write_sealed` wrote it."""
+    state = read_record(path)
+    return state.pop(CHECKSUM, None) == _checksum(state)
+
+
+def require_no_namesake(path: Path, key: str) -> None:
+    """Refuse a JSON file of the user that has the name of a record, but lacks its `key`.
+
+    That file may be an input of the command, so it cannot be moved to ``replaced``.
+    """
+    content = read_record(path)
+    if content and key not in content:
+        raise ForeignFileError(
+            f"{path} is not a file of gdiv, which needs that name; rename it, or name another "
+            "folder: -o DIR"
+        )
 
 
 def _checksum(state: dict[str, Any]) -> str:

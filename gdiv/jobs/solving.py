@@ -22,8 +22,9 @@ import gdiv
 from gdiv.base.escaping import encode_csv, escape_file_name
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.hashes import measure
+from gdiv.base.ownership import note_written
 from gdiv.base.parallel import has_cluster, load_in_task
-from gdiv.base.safe_writing import Content, remove
+from gdiv.base.safe_writing import Content, remove_scratch
 from gdiv.figures.animation import clearest_summers
 from gdiv.figures.report_contents import COMPANIONS, MAP, REPORT, Context
 from gdiv.jobs.output_folder import Replaced, write_outputs
@@ -177,6 +178,7 @@ class Solved(NamedTuple):
         text = "\n".join(note for note in every if note != attributes.get("verdict"))
         if self.stored:
             self.stored.update(xr.Dataset(attrs={"notes": text}))
+            note_written(self.stored.path, measure(self.stored.path))
         return self._replace(shown=self.shown.assign_attrs(notes=text))
 
 
@@ -204,7 +206,7 @@ def solve_into(
     if (path := find_store(folder, cube)) is None:
         velocity = gdiv.velocity_from_stack(cube, checkpoints=checkpoints, **options)
         return Solved.of(velocity.assign_attrs(attributes), cube.get("stable"))
-    remove(path.parent)
+    remove_scratch(path)
     gdiv.velocity_from_stack(cube, checkpoints=checkpoints, store=path, **options)
     stored = tiled.StoredMap(path)
     stored.update(xr.Dataset(attrs=attributes))
@@ -256,5 +258,5 @@ def write_stack(
 
 def remove_checkpoints(folder: Path) -> None:
     """Remove the files of `solve_into`, once the product is written."""
-    remove(folder / CHECKPOINTS / JOINED)
+    remove_scratch(folder / CHECKPOINTS / JOINED / STORE)
     remove_blocks(folder / CHECKPOINTS)

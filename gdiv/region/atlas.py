@@ -24,7 +24,7 @@ from matplotlib.ticker import LogLocator, NullLocator, StrMethodFormatter
 from gdiv.base.escaping import encode_csv, escape_figure
 from gdiv.base.files import hash_file, read_record
 from gdiv.base.hashes import hash_values
-from gdiv.base.safe_writing import Content, encode_shapes, remove
+from gdiv.base.safe_writing import Content, encode_shapes, remove_scratch
 from gdiv.figures.report import MAX_CELLS, render_atlas_page
 from gdiv.figures.report_contents import REPORT
 from gdiv.figures.style import QUANTITY, SPEED, styled
@@ -167,18 +167,19 @@ def _write_sheet(glaciers: dict[str, xr.Dataset], table: pd.DataFrame, replaced:
     region = replaced.folder.parent
     products = {key: region / key / PRODUCTS for key in glaciers}
     recipe = hash_values(table.to_csv(), [hash_file(p / CHECKSUMS) for p in products.values()])
-    remove(region / SCRATCH)
+    scratch = region / SCRATCH / STORE
+    remove_scratch(scratch)
     if _is_current(replaced.folder, recipe):
         return
     print(f"writing {replaced.folder}", flush=True)
-    stored = write_mosaic(list(glaciers.values()), region / SCRATCH / STORE)
+    stored = write_mosaic(list(glaciers.values()), scratch)
     stored.update(xr.Dataset(attrs={"recipe": recipe}))
     shown, _ = stored.thin(MAX_CELLS)
     shapes = {key: gpd.read_file(path / OUTLINE).geometry[0] for key, path in products.items()}
     page = render_atlas_page(region.name, shown, table, gpd.GeoSeries(shapes, crs=4326))
     files = {PAGE: lambda path: path.write_text(page, encoding="utf-8", errors="replace")}
     save_product(shown, replaced.folder.name, replaced, files, stored=stored)
-    remove(region / SCRATCH)
+    remove_scratch(scratch)
 
 
 def _is_current(sheet: Path, recipe: str) -> bool:

@@ -97,7 +97,6 @@ def describe_glaciers(
     rule = f"named {only}" if only else f"of at least {min_area:g} km²"
     print(f"glaciers {rule}: {len(chosen)} of {len(ice)}")
     folder.mkdir(parents=True, exist_ok=True)
-    remove_parts(folder)
     replaced = Replaced(folder.parent)
     entries: dict[str, dict[str, Any]] = {}
     for row in chosen.itertuples():
@@ -111,6 +110,7 @@ def describe_glaciers(
         replaced.set_aside([f"{folder.name}/{file.name}"])  # the user may have edited it
         write_shapes(gpd.GeoDataFrame(columns, crs=4326), file, driver="GPKG")
         entries[key] = entry | {"outline": str(file.resolve())}
+    remove_parts(folder, [f"{key}.gpkg" for key in entries])
     return entries
 
 

@@ -31,7 +31,14 @@ from gdiv.base.installation import environment
 from gdiv.base.parallel import CLUSTER_FAILURES, share_cores
 from gdiv.base.safe_writing import encode_shapes, write_json
 from gdiv.catalog import load_catalog
-from gdiv.jobs.output_folder import Replaced, holding, mark_unfinished, write_outputs
+from gdiv.jobs.output_folder import (
+    CHECKSUMS,
+    Replaced,
+    holding,
+    is_sealed,
+    mark_unfinished,
+    write_outputs,
+)
 from gdiv.jobs.solving import Solved, write_stack
 from gdiv.maps.areas import SQUARE_METRES_PER_KM2
 from gdiv.maps.field import Field
@@ -82,6 +89,9 @@ def run_region(
     log = folder / "GLACIER" / "log.txt"
     print(f"computing {counted(len(glaciers) - len(rows), 'glacier')}; messages: {log}")
     with environment(**share_cores(workers)):
+        replaced = Replaced(folder)
+        if not is_sealed(folder / CHECKSUMS):
+            replaced.keep(CHECKSUMS)
         mark_unfinished(folder)
         task = _Task(groups, profile, source, folder, store)
         left = _run_pool(list(groups), task, workers, rows, len(glaciers))
@@ -91,7 +101,6 @@ def run_region(
                 _add(rows, {key: _failure(key, reason) for key in groups[first]}, len(glaciers))
         named = [{"name": load_catalog().glaciers[key].label} | rows[key] for key in glaciers]
         table = pd.DataFrame(named, columns=COLUMNS)
-        replaced = Replaced(folder)
         write_atlas(table, replaced)
         files = plan_summary(table, folder)
         write_outputs(replaced, files, hash_values(table.to_csv()), SUMMARY_FILES)

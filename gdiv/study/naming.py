@@ -24,8 +24,9 @@ from gdiv.base.escaping import key_of
 from gdiv.base.files import hash_file, hash_parts, read_record, read_text, relative
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.hashes import hash_with_parts
-from gdiv.base.safe_writing import write_json, write_shapes
+from gdiv.base.safe_writing import write_shapes
 from gdiv.catalog import CatalogError, Glacier, Profile, Season, built_in_catalog, load_catalog
+from gdiv.jobs.output_folder import is_sealed, require_no_namesake
 from gdiv.scenes.folder import Folder
 from gdiv.scenes.folder_items import describe_scenes, format_fates, format_files, write_items
 from gdiv.scenes.grid import grid_crs, utm_half
@@ -122,6 +123,7 @@ def plan_by_name(
 
 def describe_by_name(request: Request, profile: Profile, folder: ResultFolder) -> None:
     """Write the description and the outlines of a glacier, unless the folder has them."""
+    require_no_namesake(folder.path / DESCRIPTION, "request")
     before = read_record(folder.path / DESCRIPTION)
     is_same = is_same_glacier(request.glacier, before)
     if is_same and _is_current(request, before, folder.path):
@@ -171,9 +173,9 @@ def describe_by_name(request: Request, profile: Profile, folder: ResultFolder) -
         "covered": shapely.to_wkt(_surround(ice), rounding_precision=-1),
         "written": written,
     }
-    if before and not folder.replaced.overwrite:
+    if is_sealed(folder.path / DESCRIPTION) and not folder.replaced.overwrite:
         folder.describe_place()
-    write_json(folder.path / DESCRIPTION, description)
+    folder.replaced.write_sealed(DESCRIPTION, description)
 
 
 def _is_current(request: Request, description: dict[str, Any], folder: Path) -> bool:
@@ -278,7 +280,9 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
     content = yaml.safe_dump(catalog, sort_keys=False, allow_unicode=True)
     if path.exists():
         first, _, rest = read_text(path).replace("\r\n", "\n").partition("\n")
-        if rest != content and f"{first}\n" != _header(rest):
+        if rest == content:
+            return path
+        if f"{first}\n" != _header(rest):
             raise StudyError(
                 f"{path} exists and would be overwritten; to use it: gdiv run {key} "
                 f"--catalog {path} --source {folder / 'items.json'}; to recreate it, remove it"

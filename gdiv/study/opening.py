@@ -9,16 +9,15 @@ from typing import Any
 from gdiv.base.errors import StudyError, listed, redacted
 from gdiv.base.escaping import escape_file_name
 from gdiv.base.files import expand_home, expanding_home, hash_parts, read_record, relative
-from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
+from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.hashes import hash_values
 from gdiv.base.installation import OWN_CATALOG, shipped_path
 from gdiv.base.parallel import connect
-from gdiv.base.safe_writing import write_json
 from gdiv.catalog import CatalogError, Glacier, Source, load_catalog, own_catalog
-from gdiv.jobs.output_folder import Replaced, holding
+from gdiv.jobs.output_folder import Replaced, holding, require_no_namesake
 from gdiv.scenes.grid import study_grid
 from gdiv.scenes.sources import default_source, resolve_source, split_source
-from gdiv.study import naming
+from gdiv.study import earlier, naming
 from gdiv.study.parameters import change_profile, join_words
 from gdiv.study.records import DESCRIPTION, ResultFolder
 from gdiv.study.results import EARLIER_RECORDS, RUN, list_earlier, with_stored_crs
@@ -32,8 +31,6 @@ ARGUMENTS = "study.json"
 OWN_RUN = ".."
 #: Folder of the rendered scenes.
 TWIN = "twin"
-#: Option that names the folder of a run.
-WORKSPACE = "--workspace"
 
 
 @expanding_home
@@ -83,8 +80,13 @@ def open_study(
     'synthetic valley glacier'
     """
     request, folder = read_request(glacier, profile, source, workspace, notebook=notebook)
-    glacier, source, chosen = request.glacier, request.source, load_catalog().profiles[profile]
-    site = find_site(glacier, source, folder)
+    glacier = request.glacier
+    if not notebook and list_earlier(folder):  # which is only read, and never continued
+        chosen = earlier.find_profile(profile)
+        site = _find_earlier_site(glacier, request.source, folder)
+    else:
+        chosen = load_catalog().pick("profiles", profile)
+        site = find_site(glacier, request.source, folder)
     is_named = glacier not in load_catalog().glaciers
     if notebook and is_named and naming.has_changed(glacier, read_record(folder / DESCRIPTION)):
         raise StudyError(f"the outline {glacier} has changed; run notebook 01 again")
@@ -126,8 +128,9 @@ def begin_study(
         As from `gdiv.open_study`.
     """
     request, folder = read_request(glacier, profile, source, workspace, years, season, FIRST)
+    load_catalog().pick("profiles", profile)
     runner = read_runner(folder)
-    with nullcontext() if runner.folder else holding(folder, WORKSPACE):
+    with nullcontext() if runner.folder else holding(folder):
         settle(request, profile, ResultFolder(Replaced(folder, runner.overwrite, runner.place)))
     study = open_study(request.glacier, profile, request.source, folder, FIRST)
     if study.site.is_twin:
@@ -154,7 +157,7 @@ def read_request(
     source, years, season = map(join_words, (source, years, season))
     folder = choose_folder(glacier, profile, source, workspace, notebook)
     if file := next(filter(Path.is_file, (folder, *folder.parents)), None):
-        raise StudyError(f"{file} is a file; name a folder for the run: {WORKSPACE} DIR")
+        raise StudyError(f"{file} is a file; name a folder for the run: -o DIR")
 
     # 1. In JupyterLab, no option names the catalog of an executed notebook.
     is_reopened = notebook and str(workspace) == OWN_RUN and RUNNER not in os.environ
@@ -162,7 +165,6 @@ def read_request(
     if arguments.get("catalog") and (folder / arguments["catalog"]).is_file() and not own_catalog():
         os.environ[OWN_CATALOG] = str(folder / arguments["catalog"])
     catalog = load_catalog()
-    catalog.pick("profiles", profile)
 
     # 2. A key may be in other letters. With its own seasons, or in a run by name, it is a name.
     is_key = glacier in catalog.glaciers
@@ -220,6 +222,7 @@ def settle(
 
     The costs that it states are those with the `given` parameters of the notebooks.
     """
+    require_no_namesake(folder.path / ARGUMENTS, FORMAT_KEY)
     if request.glacier not in load_catalog().glaciers:
         brief = naming.shorten_profile(load_catalog().profiles[profile])
         naming.describe_by_name(request, change_profile(brief, given or {}), folder)
@@ -240,15 +243,19 @@ def claim(request: naming.Request, profile: str, folder: ResultFolder) -> None:
     if outputs := list_earlier(folder.path):
         folder.set_aside([*outputs, *EARLIER_RECORDS])
         print(f"the results of an earlier release are kept in {folder.replaced.place}")
+    note_arguments(request, profile, folder.replaced)
+
+
+def note_arguments(request: naming.Request, profile: str, replaced: Replaced) -> None:
+    """Write the arguments with which other commands open the study of a folder."""
     catalog = own_catalog()
     arguments = {
-        FORMAT_KEY: FORMAT,
         "glacier": Path(request.glacier).name,
         "profile": profile,
-        "source": naming.from_folder(request.source, folder.path),
-        "catalog": relative(catalog, folder.path) if catalog else "",
+        "source": naming.from_folder(request.source, replaced.folder),
+        "catalog": relative(catalog, replaced.folder) if catalog else "",
     }
-    write_json(folder.path / ARGUMENTS, arguments)
+    replaced.write_sealed(ARGUMENTS, arguments)
 
 
 def find_site(glacier: str, source: str, folder: Path) -> Site:
@@ -275,6 +282,16 @@ def find_site(glacier: str, source: str, folder: Path) -> Site:
         archive = Source.model_validate(description["source"] | copied)
     entry = Glacier.model_validate(description["glacier"])
     return Site(glacier, entry, archive, folder, folder / naming.BESIDE)
+
+
+def _find_earlier_site(glacier: str, source: str, folder: Path) -> Site:
+    """Resolve the study of an earlier release, whose default source was that of its profile."""
+    entry = load_catalog().glaciers.get(glacier)
+    stored = earlier.find_source(folder, source) if entry else None
+    if entry is None or stored is None:
+        return find_site(glacier, source, folder)
+    beside = folder / TWIN if stored.kind == "twin" else folder
+    return Site(glacier, with_stored_crs(entry, folder), stored, folder, beside)
 
 
 def _check_twin(glacier: str, entry: Glacier) -> None:

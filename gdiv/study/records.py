@@ -5,11 +5,14 @@ read by then. It is fresh if all these hashes still hold, and the results among 
 
 The hashes are of contents, never of parameters: a reader who edits a cell changes no parameter.
 Datasets may be on an object store, where all workers of a cluster can reach them.
+
+A draft, which is a result that is being written, has a record too. Any other file is the user's.
 """
 
 import json
 import re
 import shutil
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -21,10 +24,11 @@ from uuid import uuid4
 
 from gdiv.base.errors import MissingPackageError, StudyError, requires, short_message
 from gdiv.base.files import ZARR_ROOT, Location, read_record
-from gdiv.base.formats import FORMAT, FORMAT_KEY, check_format
-from gdiv.base.hashes import Measure, describe_damage, hash_values, measure
-from gdiv.base.safe_writing import publish, remove, write_json
-from gdiv.jobs.output_folder import Replaced
+from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.hashes import DRAFT_SUFFIX, Measure, describe_damage, hash_values, measure
+from gdiv.base.ownership import is_link, list_added
+from gdiv.base.safe_writing import publish, remove, remove_own, remove_parts, write_json
+from gdiv.jobs.output_folder import CHECKSUM, Replaced, is_sealed, require_no_namesake, write_sealed
 
 #: ``by``, the number of the notebook; the hashes of the ``results`` and of the other ``inputs``
 #: that it had read; its own ``hash``; and from ``gdiv run`` its ``code`` and ``execution``.
@@ -39,6 +43,12 @@ DESCRIPTION = "glacier.json"
 ADVICE = {"": "save it again", "region": "repeat gdiv region", "gdiv run": "repeat gdiv run"}
 #: End of a recorded hash, which no content has, if the result cannot be read.
 DAMAGED = "damaged"
+#: Recorded in place of the hash of a draft while it is being written.
+BEGUN = ["begun"]
+
+
+class LostInputError(StudyError):
+    """The present hash of an input is unknown, for example because its study has been moved."""
 
 
 class ResultFolder:
@@ -63,17 +73,36 @@ class ResultFolder:
     def record(self, name: str) -> Record:
         """Read the record of a result; empty if it has none, or a damaged one."""
         record = read_record(self._record_file(name))
+        record.pop(CHECKSUM, None)
         check_format(record.get(FORMAT_KEY), self.path)
         return record if {"by", "results", "inputs", "hash"} <= record.keys() else {}
 
     def records(self) -> dict[str, Record]:
         """Read the records of all results."""
+        return {name: each for name, each in self._read_records().items() if not _is_draft(name)}
+
+    def drafts(self) -> list[str]:
+        """List the drafts that a failure or a kill has left."""
+        return list(filter(_is_draft, self._read_records()))
+
+    def _read_records(self) -> dict[str, Record]:
         root = self.path / RECORDS
         names = (file.relative_to(root).with_suffix("").as_posix() for file in root.rglob("*.json"))
         return {name: record for name in sorted(names) if (record := self.record(name))}
 
     def _record_file(self, name: str) -> Path:
         return self.path / RECORDS / f"{name}.json"
+
+    def check(self, name: str, is_strict: bool = False) -> None:
+        """Apply the rule before a result is read.
+
+        Damage raises a StudyError. A result that is only out of date gives a warning, unless the
+        reader `is_strict`, as a notebook is.
+        """
+        if fault := self.find_fault(name):
+            if is_strict or self.find_damage(name):
+                raise StudyError(fault)
+            warnings.warn(fault, stacklevel=4)
 
     def find_fault(self, name: str) -> str:
         """Say why a result is not fresh, and which notebook is the first to repeat."""
@@ -109,11 +138,15 @@ class ResultFolder:
             for earlier, now in hashes.items():
                 if now != record["results"][earlier]:
                     return f"{name} is out of date, because {earlier} has changed; {advice}"
-            for kind, then in record["inputs"].items():
-                if hash_input and hash_input(kind) != then:
+            try:
+                inputs = record["inputs"].items()
+                changed = (kind for kind, then in inputs if hash_input and hash_input(kind) != then)
+                if kind := next(changed, ""):
                     return (
                         f"{name} is out of date, because the input {kind!r} has changed; {advice}"
                     )
+            except LostInputError as error:
+                return f"{name} counts as out of date, because {error}"
 
             # 3. So must the result itself.
             damage = self.find_damage(name)
@@ -130,11 +163,33 @@ class ResultFolder:
             return "" if self._measure(name) == recorded else "its cells have changed"
         return describe_damage(path, recorded, is_thorough)
 
+    def is_unchanged(self, name: str) -> bool:
+        """Check that gdiv may discard a result: it has its recorded hash, and no further files."""
+        path = self.locate(name)
+        return not (is_link(path) or self.is_edited(name) or list_added(path))
+
+    def is_edited(self, name: str) -> bool:
+        """Check whether the content of a result or draft may differ from what gdiv wrote."""
+        if self.record(name).get("hash") == BEGUN:
+            return not _is_store(name)  # the chunks of a store are recognised by their names
+        return bool(self.find_damage(name))
+
     def _measure(self, name: str) -> Measure:
         if name.endswith(".ipynb"):  # JupyterLab saves a notebook that was only read
             cells = read_record(self.path / name).get("cells", [])
             return [hash_values([text for cell in cells if (text := "".join(cell["source"]))])]
         return measure(self.locate(name))
+
+    def name_draft(self, name: str) -> str:
+        """Name the draft of a result, which is on the same file system as the result."""
+        if is_dataset(name) and open_storage(self.path):
+            return Path(name).with_suffix(DRAFT_SUFFIX).as_posix()
+        # The draft of a notebook is as deep in the folder as its target, so it can be run too.
+        return f"{UNFINISHED}/{Path(name).name}"
+
+    def locate_journal(self, name: str) -> Path:
+        """Find the file that counts the stored parts of a dataset, named by itself or its draft."""
+        return self.path / UNFINISHED / f"{Path(name).stem}.zarr.journal"
 
     @contextmanager
     def writing(self, name: str, record: Record, resume: bool = False) -> Iterator[Location]:
@@ -142,15 +197,19 @@ class ResultFolder:
 
         The draft of a block that fails stays, so that the next call can `resume` it.
         """
-        target = self.locate(name)
-        # The draft of a notebook is as deep in the folder as its target, so it can be run too.
-        draft: Location = self.path / UNFINISHED / Path(name).name
+        draft_name = self.name_draft(name)
+        target, draft = self.locate(name), self.locate(draft_name)
+        if not (resume and self.is_unchanged(draft_name)):
+            self.discard(draft_name)
         (self.path / UNFINISHED).mkdir(parents=True, exist_ok=True)
-        if target != self.path / name:
-            draft = target.with_suffix(".part")
-        if not resume:
-            self.discard(f"{UNFINISHED}/{Path(name).name}")
-        yield draft
+        self._write_record(draft_name, record | {"execution": self.execution, "hash": BEGUN})
+        try:
+            yield draft
+        except BaseException:
+            with suppress(OSError):  # the first error names the cause
+                if not _is_store(draft_name):  # the user may edit it to find the fault
+                    self.note(draft_name, record)
+            raise
 
         if DAMAGED in self.record(name).get("hash", []) or measure(draft) != measure(target):
             self.set_aside([name])
@@ -158,9 +217,8 @@ class ResultFolder:
                 target.parent.mkdir(parents=True, exist_ok=True)
             publish(draft, target)
         self.note(name, record)
-        remove(draft)
-        with suppress(OSError):  # it has other drafts
-            (self.path / UNFINISHED).rmdir()
+        remove_own(draft)
+        self.discard(draft_name)
 
     def note(self, name: str, record: Record, is_damaged: bool = False) -> None:
         """Record a result that is in place."""
@@ -168,34 +226,63 @@ class ResultFolder:
         self._write_record(name, record | own)
 
     def _write_record(self, name: str, record: Record) -> None:
+        self._keep_edited_record(name)
         self._record_file(name).parent.mkdir(parents=True, exist_ok=True)
-        write_json(self._record_file(name), record | {FORMAT_KEY: FORMAT})
+        write_sealed(self._record_file(name), record)
+
+    def _has_own_record(self, name: str) -> bool:
+        """Check that a record is as gdiv wrote it; those of release 1.0 have no checksum."""
+        file = self._record_file(name)
+        return is_sealed(file) if CHECKSUM in read_record(file) else bool(self.record(name))
+
+    def _keep_edited_record(self, name: str) -> None:
+        if not self._has_own_record(name):
+            self.replaced.keep(f"{RECORDS}/{name}.json")
+
+    def forget(self, name: str) -> None:
+        """Remove the record of a result or draft, unless it has been edited."""
+        if self._has_own_record(name):
+            self._record_file(name).unlink()
 
     def discard(self, name: str) -> None:
-        """Remove a draft. That of a failed notebook has a record, and is kept if it is edited."""
-        if self.record(name) and self.find_damage(name):
-            self.set_aside([name])
-        remove(self.path / name)
-        self._record_file(name).unlink(missing_ok=True)
+        """Remove a draft; one that is edited, or a user's file of that name, is kept."""
+        if self.is_unchanged(name):
+            remove(self.locate(name))
+        self.set_aside([name])
+        self.remove_remains(name)
+
+    def remove_remains(self, name: str) -> None:
+        """Remove the temporary files of a draft, and the folder of the drafts if it is empty."""
+        journal = self.locate_journal(name)
+        if _is_store(name):
+            journal.unlink(missing_ok=True)
+        remove_parts(journal.parent, [Path(name).name, journal.name])
+        with suppress(OSError):  # it has other files
+            journal.parent.rmdir()
 
     def set_aside(self, names: Iterable[str]) -> None:
         """Move files to ``replaced``. Only gdiv's own are removed instead, if that is asked for."""
         for name in names:
-            record = self.record(name)
-            is_taken = ResultFolder(Replaced(self.replaced.place)).locate(name).exists()
-            if record and is_taken:  # by a cell that is repeated
-                self.replaced = Replaced(self.path, self.replaced.overwrite)
-            is_discarded = self.replaced.overwrite and not self.find_damage(name)
-            replaced = Replaced(self.path, is_discarded, self.replaced.name)
             storage = open_storage(self.path) if is_dataset(name) else None
             if storage and not (self.locate(name) / ZARR_ROOT).exists():
-                remove(self.locate(name))  # the rest of a copy that was killed
-            if replaced.set_aside([Path(name).name if storage else name], storage):
-                self.describe_place()
-                if record:  # for `gdiv clean`; no input can be checked there
-                    kept = ResultFolder(Replaced(replaced.place))
-                    kept._write_record(name, record | {"results": {}, "inputs": {}})
-            self._record_file(name).unlink(missing_ok=True)
+                remove_own(self.locate(name))  # the rest of a copy that was killed
+            if self.locate(name).exists():
+                self._move_aside(name, storage)
+            self._keep_edited_record(name)
+            self.forget(name)
+
+    def _move_aside(self, name: str, storage: Location | None) -> None:
+        record = self.record(name) if self._has_own_record(name) else {}
+        is_taken = ResultFolder(Replaced(self.replaced.place)).locate(name).exists()
+        if record and is_taken:  # by a cell that is repeated
+            self.replaced = Replaced(self.path, self.replaced.overwrite)
+        is_discarded = self.replaced.overwrite and self.is_unchanged(name)
+        replaced = Replaced(self.path, is_discarded, self.replaced.name)
+        if replaced.set_aside([Path(name).name if storage else name], storage):
+            self.describe_place()
+            if record:  # for `gdiv clean`; no input can be checked there
+                kept = ResultFolder(Replaced(replaced.place))
+                kept._write_record(name, record | {"results": {}, "inputs": {}})
 
     def describe_place(self) -> None:
         """Give the place of the kept results the files with which it opens as a study."""
@@ -214,11 +301,12 @@ class ResultFolder:
                 print(f"{name} is out of date, and is withdrawn until its notebook runs again")
 
 
-def remove_empty_folders(root: Path) -> None:
-    """Remove the folders below `root` that hold no file, and then `root` if it is empty."""
-    for path in sorted([root, *root.rglob("*")], reverse=True):
-        with suppress(OSError):  # it is a file, or has one
-            path.rmdir()
+def _is_draft(name: str) -> bool:
+    return name.startswith(f"{UNFINISHED}/") or (is_dataset(name) and name.endswith(DRAFT_SUFFIX))
+
+
+def _is_store(name: str) -> bool:
+    return is_dataset(name) or name.endswith(".zarr")
 
 
 #: File in the folder of a run that names the location of its datasets.
@@ -230,8 +318,8 @@ SECRET = re.compile(r"://[^/@]*:[^/@]*@|\?")
 
 
 def is_dataset(name: str) -> bool:
-    """Check whether a result, named by its path, belongs into the storage."""
-    return name.startswith("data/") and name.endswith(".zarr")
+    """Check whether a result or a draft, named by its path, belongs into the storage."""
+    return name.startswith("data/") and name.endswith((".zarr", DRAFT_SUFFIX))
 
 
 def open_storage(folder: Path) -> Location | None:
@@ -249,6 +337,7 @@ def choose_storage(folder: Path, url: str = "") -> None:
     record = read_record(folder / STORAGE)
     if not url and "id" not in record:  # that of kept results has no owner
         return
+    require_no_namesake(folder / STORAGE, "url")
     chosen = record.get("url", "")
     url = _absolute(url) if url else chosen
     if chosen != url and (chosen or any((folder / "data").glob("*.zarr"))):
@@ -269,13 +358,14 @@ def choose_storage(folder: Path, url: str = "") -> None:
         fault = "has the datasets of another run" if owner else "is not empty"
         raise StudyError(f"the store {url} {fault}; use a separate, empty location for each run")
     if not chosen:
+        Replaced(folder).keep(STORAGE)  # any file of that name is the user's, or is damaged
         write_json(folder / STORAGE, {"url": url, "id": identity})
 
 
 def _claim(root: Location, identity: str, first: bool) -> str:
     """Id of the run that owns a location: this one, if it is free; empty if other files are there.
 
-    A run owns everything at its location, because ``gdiv clean`` removes it.
+    A run needs a location of its own, because its datasets have the same names as those of others.
     """
     if isinstance(root, Path):
         root.mkdir(parents=True, exist_ok=True)

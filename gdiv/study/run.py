@@ -3,7 +3,6 @@
 import json
 import time
 from collections.abc import Mapping
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -29,13 +28,7 @@ from gdiv.study.parameters import (
     is_long,
     join_words,
 )
-from gdiv.study.records import (
-    UNFINISHED,
-    Record,
-    ResultFolder,
-    choose_storage,
-    remove_empty_folders,
-)
+from gdiv.study.records import Record, ResultFolder, choose_storage
 from gdiv.study.study import FIRST, READ, RUNNER, Runner, Study
 
 #: Parameters of every notebook; the command has an option for each.
@@ -111,19 +104,20 @@ def run_study(
     every = list_notebooks(Path(notebooks or shipped_path("notebooks")))
     chosen = _choose(every, only)
     given = _check_parameters((parameters or {}) | ({ON_CPU: True} if train_on_cpu else {}), every)
+    load_catalog().pick("profiles", profile)
     years, season = given.get("years"), given.get("season")
     request, folder = opening.read_request(glacier, profile, source, workspace, years, season)
     if "{" in str(folder) or "}" in str(folder):  # papermill interprets braces as parameters
-        raise StudyError(f"the path {folder} has a brace; name another folder: --workspace DIR")
+        raise StudyError(f"the path {folder} has a brace; name another folder: -o DIR")
     if any(path.parent.resolve() == folder / "notebooks" for path in every.values()):
         raise StudyError(
             f"the executed copies would replace the notebooks in {folder / 'notebooks'}; copy "
-            "these to another folder, or name another one for the run: --workspace DIR"
+            "these to another folder, or name another one for the run: -o DIR"
         )
 
     catalog = own_catalog()  # with its full path, since kernels start in the run's folder
     with (
-        holding(folder, opening.WORKSPACE),
+        holding(folder),
         use_cluster(cluster),
         environment(**{OWN_CATALOG: str(catalog) if catalog else None}),
     ):
@@ -133,6 +127,8 @@ def run_study(
             opening.settle(request, profile, ResultFolder(replaced), given)
         study = opening.open_study(request.glacier, profile, request.source, folder)
         study.results.replaced = replaced
+        if not (folder / opening.ARGUMENTS).exists():  # notebook 01 is left out
+            opening.note_arguments(request, profile, replaced)
         choose_storage(folder, store)
         print(study, *study.site.describe_files(), sep="\n")
 
@@ -144,9 +140,8 @@ def run_study(
                 steps[number].bring_up_to_date()
         finally:  # not before, since a repair may make the page fresh again
             study.results.retire_answers()
-        for draft in [] if only else list(folder.glob(f"{UNFINISHED}/*")):
-            study.results.discard(f"{UNFINISHED}/{draft.name}")
-        remove_empty_folders(folder / UNFINISHED)
+        for draft in [] if only else study.results.drafts():
+            study.results.discard(draft)
         if replaced.place.exists():
             print(f"earlier results are kept in {replaced.place}")
     return folder
@@ -192,7 +187,7 @@ def _check_parameters(given: Mapping[str, Any], every: dict[str, Path]) -> dict[
     if unknown := [name for name in given if name not in names]:
         raise StudyError(
             f"no notebook parameter {listed(map(repr, unknown))}; choose from: {', '.join(names)} "
-            "(or use the options --profile, --source, --workspace)"
+            "(or use the options --profile, --source and -o)"
         )
     checked = {name: check_parameter(name, value, kinds[name]) for name, value in given.items()}
     return {name: value for name, value in checked.items() if value is not None}
@@ -290,12 +285,9 @@ class _Step:
                 execute_notebook(self.path, Path(str(copy)), results.path, self._common | self.own)
                 record |= read_record(results.path / READ)
                 record["results"] |= self._collect_results(runner.execution)
-        except StudyError:
-            with suppress(OSError):  # the user may edit this copy to find the fault
-                results.note(f"{UNFINISHED}/{self.path.name}", record)
-            raise
         finally:
             (results.path / READ).unlink(missing_ok=True)
+            results.remove_remains(READ)
         trust_notebook(results.path / self.name)
         print(f"{self.path.stem}: {time.perf_counter() - start:.0f} s", flush=True)
 
@@ -325,7 +317,7 @@ class _Step:
 def plan_study(glacier: str, profile: str = "demo", source: str = "") -> None:
     """Print the scenes of a study, and its download, disk, memory and time; no pixel is read."""
     request, folder = opening.read_request(glacier, profile, source, "")
-    chosen = load_catalog().profiles[profile]
+    chosen = load_catalog().pick("profiles", profile)
     if request.glacier not in load_catalog().glaciers:
         naming.plan_by_name(request, naming.shorten_profile(chosen))
         return

@@ -5,7 +5,6 @@ It notes the hash of whatever it hands out, and records these hashes with whatev
 
 import json
 import os
-import warnings
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
@@ -85,7 +84,7 @@ def read_runner(folder: Path) -> Runner:
 
 def locking(folder: Path) -> AbstractContextManager[None]:
     """Lock the folder of a run, unless the command that has started this process holds it."""
-    return nullcontext() if read_runner(folder).folder else locked(folder, keep_file=False)
+    return nullcontext() if read_runner(folder).folder else locked(folder)
 
 
 class Study:
@@ -371,10 +370,8 @@ class Study:
     def _check(self, file: str) -> Record:
         """Apply the rule to a result, and return its record; an earlier release has none."""
         record = self.results.record(file)
-        if fault := (record or self.notebook) and self.results.find_fault(file):
-            if self.notebook or self.results.find_damage(file):
-                raise StudyError(fault)
-            warnings.warn(fault, stacklevel=3)
+        if record or self.notebook:
+            self.results.check(file, is_strict=bool(self.notebook))
         return record
 
     def _inherit(self, record: Record) -> None:
@@ -444,7 +441,7 @@ class Study:
 
     def _save_dataset(self, dataset: xr.Dataset, file: str) -> None:
         """Store a dataset. What `gdiv run` had stored of a lazy one is not computed again."""
-        record = self.make_record(file) | {"is_repeated": file in self._opened}
+        record = self.make_record(file) | {"save": self._count_saves(file) + 1}
         is_lazy = any(array.chunks for array in dataset.values())
         attempt = hash_values(record) if record["code"] and is_lazy else ""
         is_finished = attempt and record.items() <= self.results.record(file).items()
@@ -458,16 +455,23 @@ class Study:
         crs = next(filter(None, own), self.site.glacier.crs)
         marks = {results.MARK: MARKS[results.MARK]} if self.synthetic else {}
         dataset = with_crs(dataset.drop_vars(mappings).assign_attrs(marks), crs)
-        journal = self.folder / UNFINISHED / f"{Path(file).name}.journal"
         try:
             with self.writing(file, resume=True, record=record) as draft:
-                results.write_dataset(dataset, draft, journal, attempt)
+                results.write_dataset(dataset, draft, self.results.locate_journal(file), attempt)
         except DamageError as error:
             raise StudyError(
                 f"{str(error).removesuffix(f'; {LEAVE_OUT}')}; run notebook 01 again (--only 01), "
                 "which leaves that scene out"
             ) from None
-        journal.unlink(missing_ok=True)
+
+    def _count_saves(self, file: str) -> int:
+        """Count the calls, also failed ones, with which this execution has saved a dataset.
+
+        The calls of a loop have equal inputs, so only their number tells their values apart.
+        """
+        records = map(self.results.record, (file, self.results.name_draft(file)))
+        own = (record for record in records if record.get("execution") == self._runner.execution)
+        return max((record.get("save", 0) for record in own), default=0)
 
     def make_record(self, file: str) -> Record:
         """List what a result is made of; if it is saved again, without what was made of it."""

@@ -1,7 +1,6 @@
 """Check the results in the folder of a study, or remove them."""
 
 import re
-from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -10,30 +9,27 @@ import xarray as xr
 
 from gdiv.base.errors import FixableError, short_message
 from gdiv.base.files import Location, hash_file, list_files, read_record
-from gdiv.base.hashes import Measure, describe_damage
-from gdiv.base.installation import OWN_CATALOG, environment
-from gdiv.base.safe_writing import LOCK, PART, locked, remove
-from gdiv.jobs.output_folder import CHECKSUMS, REPLACED, Replaced, read_sealed
-from gdiv.stack.blocks import CHECKPOINTS as BLOCKS
+from gdiv.base.hashes import Measure, describe_damage, measure
+from gdiv.base.installation import OWN_CATALOG, __version__, environment
+from gdiv.base.safe_writing import PART, REPLACED, locked, remove, remove_empty_folders, remove_own
+from gdiv.catalog import load_catalog
+from gdiv.jobs.output_folder import CHECKSUMS, Replaced, is_sealed, read_sealed
+from gdiv.jobs.solving import remove_checkpoints
 from gdiv.study import naming
 from gdiv.study.opening import ARGUMENTS, open_study
 from gdiv.study.records import (
     DESCRIPTION,
     OWNER,
-    RECORDS,
     STORAGE,
-    UNFINISHED,
+    LostInputError,
     ResultFolder,
     choose_storage,
     open_storage,
-    remove_empty_folders,
     zarr_target,
 )
-from gdiv.study.results import EARLIER_RECORDS, SPARE, list_earlier
-from gdiv.study.study import CHECKPOINTS, MAKERS
+from gdiv.study.results import RUN, SPARE, list_earlier
+from gdiv.study.study import CHECKPOINTS, MAKERS, READ, Study
 
-#: What has no record of its own.
-BOOKKEEPING = (BLOCKS, DESCRIPTION, LOCK, ARGUMENTS)
 #: Names of the results that the notebooks save; any other is the user's, or of an earlier release.
 SHIPPED = {name for names in MAKERS.values() for name in names}
 #: Checkpoints, also unfinished ones and those of other settings that a training has set aside.
@@ -50,7 +46,7 @@ def is_study(folder: Path) -> bool:
 def check_study(folder: Path) -> dict[str, str]:
     """Read every result, and name its fault: empty, its damage, or why it is out of date."""
     choose_storage(folder)  # raises if it cannot be used
-    results, faults = _open_folder(folder), {}
+    results, faults = open_folder(folder), {}
     for name, recorded in list_earlier(folder).items():
         path = results.locate(name)
         if recorded or name.startswith("data/"):
@@ -70,19 +66,41 @@ def check_study(folder: Path) -> dict[str, str]:
 
 def is_unfinished(folder: Path) -> bool:
     """Check whether a notebook has begun a file, and has not ended it."""
-    return bool(list_files(folder / UNFINISHED))
+    results = ResultFolder(Replaced(folder))
+    return any(results.locate(name).exists() for name in results.drafts())
 
 
-def _open_folder(folder: Path) -> ResultFolder:
-    """Open the results with their inputs, unless the catalog or the scenes are elsewhere now."""
+def open_folder(folder: Path) -> ResultFolder:
+    """Open the results with their inputs; a result whose inputs are lost counts as out of date."""
+    try:
+        return _open_by_arguments(folder).results
+    except FixableError as error:
+        cause = str(error).partition("; ")[0]
+
+    def hash_input(name: str) -> str:
+        if name == "release":
+            return __version__
+        raise LostInputError(
+            f"its inputs cannot be found ({cause}); restore them, or repeat the command that made "
+            f"the study, with their present paths and -o {folder}"
+        )
+
+    return ResultFolder(Replaced(folder), hash_input)
+
+
+def _open_by_arguments(folder: Path) -> Study:
     arguments = read_record(folder / ARGUMENTS)
+    if not {"glacier", "profile", "source"} <= arguments.keys():
+        raise LostInputError(f"{ARGUMENTS}, which names them, is missing or damaged")
     catalog = arguments.get("catalog") and str(folder / arguments["catalog"])
-    with suppress(FixableError, KeyError), environment(**{OWN_CATALOG: catalog or None}):
+    with environment(**{OWN_CATALOG: catalog or None}):
+        glacier = arguments["glacier"]
+        if glacier not in load_catalog().glaciers:  # the description has a name with its slashes
+            glacier = read_record(folder / DESCRIPTION).get("request", {}).get("glacier", glacier)
         source = naming.to_folder(arguments["source"], folder)
-        study = open_study(arguments["glacier"], arguments["profile"], source, folder)
+        study = open_study(glacier, arguments["profile"], source, folder)
         study.site.services  # noqa: B018  (they are read while the catalog is named)
-        return study.results
-    return ResultFolder(Replaced(folder))
+    return study
 
 
 def _find_unreadable(path: Location, is_hashed: bool) -> str:
@@ -108,10 +126,10 @@ def clean_study(folder: Path) -> list[str]:
     """Remove a run, but leave and list the files that someone else has added or edited."""
     with locked(folder):  # raises if a command is using it
         choose_storage(folder)  # raises unless it is this run's
-    storage = open_storage(folder) if "id" in read_record(folder / STORAGE) else None
-    for place in [*folder.glob(f"{REPLACED}/*"), folder]:
-        if place.is_dir():
-            _remove_results(place)
+        storage = open_storage(folder) if "id" in read_record(folder / STORAGE) else None
+        for place in [*folder.glob(f"{REPLACED}/*"), folder]:
+            if place.is_dir() and not place.is_symlink():
+                _remove_results(place)
     remove_empty_folders(folder)
     stored = [f"{storage}/{name}" for name in list_files(storage)] if storage else []
     return [*list_files(folder), *stored]
@@ -120,15 +138,16 @@ def clean_study(folder: Path) -> list[str]:
 def _remove_results(folder: Path) -> None:
     """Remove gdiv's own files. The records go last, so that a killed call can be repeated."""
     results, outputs = ResultFolder(Replaced(folder)), list_earlier(folder)
-    records = results.records()
+    records, drafts = results.records(), results.drafts()
 
-    # 1. Results that are as they were written.
+    # 1. Results that are as they were written. Early releases did not record all their hashes.
     for name, record in records.items():
-        if record["by"] and not _is_users(name) and not results.find_damage(name):
-            remove(results.locate(name))
+        if record["by"] and not _is_users(name) and not results.is_edited(name):
+            remove_own(results.locate(name))
     for name, recorded in (outputs | _list_products(folder)).items():
-        if not _is_users(name) and not describe_damage(results.locate(name), recorded):
-            remove(results.locate(name))
+        path = results.locate(name)
+        if recorded and not _is_users(name) and not describe_damage(path, recorded):
+            remove_own(path)
     for name, written in read_record(folder / DESCRIPTION).get("written", {}).items():
         file = folder / naming.BESIDE / Path(name).name
         if file.is_file() and hash_file(file) == written:
@@ -138,16 +157,31 @@ def _remove_results(folder: Path) -> None:
     for path in list(folder.glob(f"{CHECKPOINTS}/*")):
         if CHECKPOINT.fullmatch(path.name):
             remove(path)
-    for path in list(folder.glob(f"{UNFINISHED}/*")):
-        if f"{UNFINISHED}/{path.name}" not in records:
-            remove(path)
+    remove_checkpoints(folder)
+    for name in drafts:
+        if not results.is_edited(name):
+            remove_own(results.locate(name))
+        results.remove_remains(name)
+        remove(folder / READ)
 
     # 3. Records. A store that has a dataset of the user stays that of this folder.
     _release_storage(folder)
-    for name in (*(EARLIER_RECORDS if outputs else ()), *BOOKKEEPING):
-        remove(folder / name)
-    for name in records:
-        remove(folder / RECORDS / f"{name}.json")
+    if any(outputs.values()):  # without hashes, all results stay, and still open as a study
+        _remove_earlier_records(folder, outputs)
+    for name in (DESCRIPTION, ARGUMENTS):
+        if is_sealed(folder / name):
+            remove(folder / name)
+    for name in (*records, *drafts):
+        results.forget(name)
+
+
+def _remove_earlier_records(folder: Path, outputs: dict[str, Measure]) -> None:
+    """Remove the files in which releases up to 0.7.0 recorded their results."""
+    for name in outputs:
+        remove(folder / "data" / "inputs" / f"{Path(name).stem}.json")
+    for name in (SPARE, RUN):
+        if read_sealed(folder / name):
+            remove(folder / name)
 
 
 def _is_users(name: str) -> bool:
@@ -161,7 +195,7 @@ def _list_products(folder: Path) -> dict[str, Measure]:
         if measures := read_sealed(path).get("measures"):
             own = {name: each for name, each in measures.items() if ".." not in Path(name).parts}
             start = path.parent.relative_to(folder).as_posix()
-            own[CHECKSUMS] = []
+            own[CHECKSUMS] = measure(path)
             products |= {f"{start}/{name}": each for name, each in own.items()}
     return products
 
@@ -170,11 +204,9 @@ def _release_storage(folder: Path) -> None:
     storage = open_storage(folder)
     if storage is None:
         return
-    parts: Iterable[Location] = storage.glob("*.part")
-    for path in list(parts):
-        remove(path)
     if list_files(storage).keys() <= {OWNER}:
         remove(storage / OWNER)
         if isinstance(storage, Path):
             remove_empty_folders(storage)
-        remove(folder / STORAGE)
+        if read_record(folder / STORAGE).keys() <= {"url", "id"}:
+            remove(folder / STORAGE)

@@ -7,12 +7,15 @@ import shutil
 from pathlib import Path
 
 import pytest
+from damage import limited_files
+from known_flow import make_channel
 
 from gdiv.base.errors import ForeignFileError
 from gdiv.base.files import ZARR_ROOT, list_files, read_record
 from gdiv.base.safe_writing import (
     has_mark,
     publish,
+    remove_own,
     replacing,
     swap,
     write_json,
@@ -36,6 +39,43 @@ def test_own_and_empty_files_are_replaced(tmp_path):
     new = {"a.txt": b"gdiv a", "b.txt": lambda path: path.write_text("gdiv b"), "c.txt": "gdiv c"}
     assert write_results(tmp_path, new, IS_OWN) == [tmp_path / name for name in new]
     assert read_all(tmp_path) == {"a.txt": "gdiv a", "b.txt": "gdiv b", "c.txt": "gdiv c"}
+
+
+def test_only_an_edited_file_is_kept_when_it_is_replaced_or_outdated(tmp_path):
+    write_results(tmp_path, EARLIER | {"c.txt": "gdiv old c"}, IS_OWN)
+    for name in EARLIER:
+        (tmp_path / name).write_text(f"gdiv edited {name}")
+    write_results(tmp_path, dict.fromkeys(["a.txt", "c.txt"], "gdiv new"), IS_OWN, ["b.txt"])
+    (place,) = tmp_path.glob("replaced/*")
+    assert read_all(place) == {name: f"gdiv edited {name}" for name in EARLIER}
+    assert [path.read_text() for path in tmp_path.glob("*.txt")] == ["gdiv new"] * 2
+
+
+def test_a_file_is_kept_if_the_cache_does_not_show_that_it_is_unchanged(tmp_path, monkeypatch):
+    write_result(tmp_path / "a.txt", "gdiv first", IS_OWN)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache of another machine"))
+    for text in ("gdiv second", "gdiv third"):
+        write_result(tmp_path / "a.txt", text, IS_OWN)
+    assert [path.read_text() for path in tmp_path.glob("replaced/*/*")] == ["gdiv first"]
+
+
+def test_a_file_within_a_store_survives_its_replacement_and_its_removal(tmp_path):
+    store = tmp_path / "a.zarr"
+    for text in ("first", "second"):
+        write_result(store, lambda path, text=text: write_store(path, text), lambda _: True)
+        (store / "v" / "notes.txt").write_text(f"on the {text}")
+    remove_own(store)
+    assert list(list_files(store)) == ["v/notes.txt"]
+    assert [path.read_text() for path in tmp_path.glob("replaced/*/*/v/*.txt")] == ["on the first"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [0, 100, 5_000])
+def test_netcdf_on_a_full_disk_raises_the_error_of_the_system(tmp_path, size):
+    velocity = make_channel()
+    with pytest.raises(OSError) as error, limited_files(size):
+        velocity.gdiv.to_netcdf(tmp_path / "velocity.nc")
+    assert error.value.errno == errno.EFBIG and not list(tmp_path.iterdir())
 
 
 def test_one_foreign_file_stops_all_before_any_work(tmp_path):

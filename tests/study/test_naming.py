@@ -11,7 +11,7 @@ from tiny_study import table, write_notebook
 import gdiv
 from gdiv.base.errors import FixableError, StudyError
 from gdiv.base.hashes import measure
-from gdiv.study import naming
+from gdiv.jobs.output_folder import Replaced
 from gdiv.study.upkeep import check_study, clean_study
 
 pytestmark = [pytest.mark.slow, pytest.mark.push, pytest.mark.filterwarnings("ignore::UserWarning")]
@@ -106,7 +106,7 @@ def test_a_refused_or_killed_request_changes_no_result(begin, monkeypatch):
         with pytest.raises(FixableError):
             begin(**changes)
     assert measure(folder) == before
-    monkeypatch.setattr(naming, "write_json", kill)
+    monkeypatch.setattr(Replaced, "write_sealed", kill)
     with pytest.raises(KeyboardInterrupt):
         begin(years="2020 2021")
     assert gdiv.open_study("Zongo", workspace=folder, notebook="02").open("items")

@@ -8,6 +8,7 @@ from tiny_study import NUMBERS, TinyStudy, dataset, read_text_of, table
 import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError
+from gdiv.command import main
 from gdiv.study.upkeep import check_study
 
 STAKES = "name,year,speed,lon,lat\nA,2021,{},6.94,45.94"
@@ -164,6 +165,23 @@ def test_a_copy_with_new_times_is_fresh_and_has_its_own_scenes(done):
     assert not any(check_study(done.folder).values())
     link = done.begin("02").open("items")[0]["assets"]["image"]["href"]
     assert link == str(done.root / "scenes" / "20200801.tif")
+
+
+@pytest.mark.parametrize("lost", ["scenes", "catalog.yaml", "run/study.json"])
+def test_a_study_does_not_pass_its_check_without_its_inputs(done, lost, capsys):
+    (done.root / lost).rename(done.root / "elsewhere")
+    assert main(["check", str(done.folder)]) == 1
+    assert "its inputs cannot be found" in capsys.readouterr().err
+    (done.root / "elsewhere").rename(done.root / lost)
+    assert main(["check", str(done.folder)]) == 0
+
+
+def test_a_study_that_was_moved_alone_is_fresh_after_a_run_that_names_its_inputs(done):
+    done.run()
+    (done.root / "archive").mkdir()
+    done.workspace = done.folder.rename(done.root / "archive" / "run")
+    assert any(check_study(done.folder).values())
+    assert done.run() == [] and not any(check_study(done.folder).values())
 
 
 def test_a_folder_of_a_later_release_is_refused(done):

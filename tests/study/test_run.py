@@ -7,7 +7,7 @@ import shutil
 from pathlib import Path
 
 import pytest
-from tiny_study import NUMBERS, TinyStudy, read_text_of, write_notebook
+from tiny_study import NUMBERS, TinyStudy, dataset, read_text_of, write_notebook
 
 import gdiv
 from gdiv.base.errors import FixableError, StudyError
@@ -142,6 +142,76 @@ assert (study.folder.parent / "mended").exists()"""
     (tiny.root / "mended").touch()
     tiny.run()
     assert (tiny.begin("03").open("mine").v == 2).all()
+
+
+#: A cell that saves lazy variants under one name, and fails at the one that a file names.
+VARIANTS = """
+failing = study.folder.parent / "failing"
+for speed in (10, 20, 30, 40):
+    study = {study}
+    saved = study.save("mine", dataset("").chunk() * speed)
+    assert (saved.v == speed).all(), "another variant"
+    assert not failing.exists() or failing.read_text() != str(speed), "on request"
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.push
+@pytest.mark.parametrize(
+    "study", ["study", "gdiv.open_study(glacier, profile, source, workspace, '03')"]
+)
+def test_each_save_of_a_loop_stores_its_own_dataset_also_after_a_failure(done, study):
+    done.edit("03", then=VARIANTS.format(study=study))
+    for speed in ("30", "10", "20"):
+        (done.root / "failing").write_text(speed)
+        with pytest.raises(StudyError, match="on request"):
+            done.run()
+    (done.root / "failing").unlink()
+    done.run()
+    assert (done.begin("04").open("mine").v == 40).all()
+
+
+@pytest.mark.slow
+@pytest.mark.push
+def test_a_save_does_not_resume_the_draft_of_an_earlier_call(done, monkeypatch):
+    monkeypatch.setattr("gdiv.study.results.BATCH_BYTES", 1)
+    monkeypatch.setattr("gdiv.study.results.count_threads", lambda: 2)
+    code = """
+from contextlib import suppress
+from counted_pairs import make_counted_pairs
+with suppress(KeyboardInterrupt):
+    study.save("mine", make_counted_pairs([], 4, killed_from=2))
+study.save("mine", make_counted_pairs([], 4) * 2)"""
+    done.edit("03", then=code)
+    done.run()
+    assert (done.begin("04").open("mine").u == 2).all()
+
+
+def test_after_a_kill_only_the_chunks_of_a_draft_are_discarded(done):
+    results, record = done.begin().results, {"by": "03", "results": {}, "inputs": {}}
+    names = ("data/lost.zarr", "data/noted.zarr", "notebooks/05_tiny.ipynb")
+    writings = [results.writing(name, record) for name in names]  # which never end
+    lost, noted, notebook = (each.__enter__() for each in writings)
+    for store in (lost, noted):
+        dataset("").to_zarr(store, consolidated=False)
+    (lost / "v" / f"zarr.{'0' * 32}.partial").write_text("as Zarr leaves it")
+    (noted / "notes.txt").write_text("mine")
+    write_notebook(notebook, [], "# mine")
+    assert is_unfinished(done.folder)
+    assert done.run() == [] and not (done.folder / "unfinished").exists()
+    kept = {path.name for path in done.folder.glob("replaced/*/unfinished/*")}
+    assert kept == {noted.name, notebook.name}
+
+
+def test_a_file_of_the_user_is_no_draft(done):
+    (done.folder / "unfinished").mkdir()
+    for name in ("pairs.csv", "chapter.tex"):
+        (done.folder / "unfinished" / name).write_text(name)
+    assert not is_unfinished(done.folder)
+    done.run("02", overwrite=True)
+    done.run()
+    assert list(list_files(done.folder / "unfinished")) == ["chapter.tex"]
+    assert [path.read_text() for path in done.folder.glob("replaced/*/unf*/*")] == ["pairs.csv"]
 
 
 @pytest.mark.slow
