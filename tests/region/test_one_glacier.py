@@ -136,6 +136,33 @@ def test_an_edited_outline_is_reported_and_solved_again(steps, capsys):
     assert [path.read_bytes() for path in GLACIER.glob("replaced/*/products/v.tif")] == [before]
 
 
+@pytest.mark.push
+@pytest.mark.parametrize(
+    "line",
+    [
+        "series region/test",
+        "series region/test/data/stack.zarr",
+        "export region/test/products --for netcdf --overwrite",
+        "export region/atlas --for netcdf --overwrite",
+    ],
+)
+def test_a_command_that_reads_a_velocity_reports_that_it_is_out_of_date(steps, line):
+    command = line.split()
+    assert main(command) == 0  # a warning would fail the test
+    ice = gpd.read_file(ENTRY["outline"]).to_crs(32632)
+    ice.assign(geometry=ice.buffer(10)).to_crs(4326).to_file(ENTRY["outline"])
+    with pytest.warns(UserWarning, match="out of date, because the input 'outline' has changed"):
+        assert main(command) == 0
+
+
+@pytest.mark.push
+def test_a_command_refuses_a_damaged_dataset_of_a_study(steps, capsys):
+    store = GLACIER / "data" / "stack.zarr"
+    (store / "vx" / "c" / "0" / "0").unlink()
+    assert main(["export", str(store), "--for", "netcdf"]) == 1
+    assert "damaged" in capsys.readouterr().err
+
+
 def test_a_new_neighbour_repeats_the_stack(steps, monkeypatch):
     write_catalog(test=ENTRY, upper=ENTRY)
     monkeypatch.setattr(together.Complex, "solve", interrupt)
