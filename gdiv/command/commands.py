@@ -139,7 +139,9 @@ def series(**options: Any) -> None:
     PRODUCT is an output folder of gdiv, or a velocity.zarr.
     """
     from gdiv.jobs.exporting import write_series
+    from gdiv.study.freshness import check_product
 
+    check_product(options["product"])
     write_series(**options)
 
 
@@ -160,7 +162,9 @@ def export(**options: Any) -> None:
     PRODUCT is an output folder of gdiv, or a velocity.zarr.
     """
     from gdiv.jobs.exporting import export_product
+    from gdiv.study.freshness import check_product
 
+    check_product(options["product"])
     export_product(**options)
 
 

@@ -13,6 +13,8 @@ from safetensors.torch import load
 from torch import Tensor
 
 from gdiv.base.formats import FORMAT_KEY, check_format
+from gdiv.base.hashes import measure
+from gdiv.base.ownership import is_as_written, note_written
 from gdiv.base.safe_writing import free_name
 from gdiv.raft.weights import write_tensors
 
@@ -105,7 +107,10 @@ def read_tensors(path: Path) -> dict[str, Tensor]:
 def set_aside(path: Path) -> None:
     """Keep the checkpoint of another training under another name, with a warning."""
     kept = free_name(path.with_stem(f"{path.stem}-replaced"))
+    is_unchanged = is_as_written(path)
     path.rename(kept)
+    if is_unchanged:  # so that `gdiv clean` may remove it
+        note_written(kept, measure(kept, is_thorough=True))
     warnings.warn(
         f"{path.name} is from another run (other settings, initial weights, samples, loss or "
         f"release) and is kept as {kept.name}; the training starts again",

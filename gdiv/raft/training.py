@@ -37,6 +37,7 @@ from gdiv.raft.batches import Batch, Batches, Draw, check_batches
 from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
 from gdiv.raft.forward_pass import ForwardPass
 from gdiv.raft.joint_network import JointRaft
+from gdiv.raft.kept_checkpoint import FINISHED_FOR
 from gdiv.raft.optimiser import Muon
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
@@ -339,7 +340,7 @@ class Training:
         progress = {"settings": self._describe(), "step": self.step, "loss": loss}
         progress |= {"history": self.history, "seconds": self._seconds}
         if self._is_kept_at_this_step():
-            progress["finished_for"] = self._caller
+            progress[FINISHED_FOR] = self._caller
         checkpoints.write_checkpoint(path, self._state_to_save | tensors, progress)
         self._state_to_save = {}
         self._saved = time.monotonic()
@@ -347,7 +348,7 @@ class Training:
     def _resume(self, path: Path) -> None:
         """Continue from a checkpoint, if this training would have reached the same state."""
         progress = checkpoints.read_progress(path)
-        if progress.get("finished_for", self._caller) != self._caller:
+        if progress.get(FINISHED_FOR, self._caller) != self._caller:
             return path.unlink()  # as its own training would have done without that caller
         if progress.get("settings") != self._describe():
             return checkpoints.set_aside(path)

@@ -16,6 +16,7 @@ from gdiv.base.safe_writing import write_result
 from gdiv.catalog import load_catalog, own_catalog
 from gdiv.jobs import costs
 from gdiv.jobs.output_folder import Replaced, holding
+from gdiv.raft.kept_checkpoint import list_checkpoints
 from gdiv.scenes.archive import find_items
 from gdiv.scenes.archive_stack import UNREADABLE, ArchiveStack
 from gdiv.scenes.choose import grid_of_items, most_scenes_of
@@ -29,7 +30,7 @@ from gdiv.study.parameters import (
     join_words,
 )
 from gdiv.study.records import Record, ResultFolder, choose_storage
-from gdiv.study.study import FIRST, READ, RUNNER, Runner, Study
+from gdiv.study.study import CHECKPOINTS, FIRST, READ, RUNNER, Runner, Study
 
 #: Parameters of every notebook; the command has an option for each.
 COMMON = ("glacier", "profile", "source", "workspace")
@@ -288,6 +289,9 @@ class _Step:
         finally:
             (results.path / READ).unlink(missing_ok=True)
             results.remove_remains(READ)
+        for checkpoint, is_finished in list_checkpoints(results.path / CHECKPOINTS).items():
+            if is_finished:  # it was kept in case the rest of the notebook was interrupted
+                checkpoint.unlink()
         trust_notebook(results.path / self.name)
         print(f"{self.path.stem}: {time.perf_counter() - start:.0f} s", flush=True)
 

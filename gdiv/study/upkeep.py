@@ -15,6 +15,7 @@ from gdiv.base.safe_writing import PART, REPLACED, locked, remove, remove_empty_
 from gdiv.catalog import load_catalog
 from gdiv.jobs.output_folder import CHECKSUMS, Replaced, is_sealed, read_sealed
 from gdiv.jobs.solving import remove_checkpoints
+from gdiv.raft.kept_checkpoint import list_checkpoints
 from gdiv.study import naming
 from gdiv.study.opening import ARGUMENTS, open_study
 from gdiv.study.records import (
@@ -32,8 +33,8 @@ from gdiv.study.study import CHECKPOINTS, MAKERS, READ, Study
 
 #: Names of the results that the notebooks save; any other is the user's, or of an earlier release.
 SHIPPED = {name for names in MAKERS.values() for name in names}
-#: Checkpoints, also unfinished ones and those of other settings that a training has set aside.
-CHECKPOINT = re.compile(rf"(raft|joint)(-replaced(-\d+)?\.safetensors|\.safetensors|{PART})")
+#: Remains of a checkpoint whose writing was interrupted.
+UNFINISHED_CHECKPOINT = re.compile(rf"(raft|joint){PART}")
 
 
 def is_study(folder: Path) -> bool:
@@ -154,8 +155,9 @@ def _remove_results(folder: Path) -> None:
             remove(file)
 
     # 2. Unfinished work.
+    own = list_checkpoints(folder / CHECKPOINTS)
     for path in list(folder.glob(f"{CHECKPOINTS}/*")):
-        if CHECKPOINT.fullmatch(path.name):
+        if path in own or UNFINISHED_CHECKPOINT.fullmatch(path.name):
             remove(path)
     remove_checkpoints(folder)
     for name in drafts:

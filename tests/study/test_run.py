@@ -26,6 +26,18 @@ with (study.folder.parent / "calls").open("a") as file:
     file.write("x" * len(calls))
 assert not (study.folder.parent / "fails").exists()
 """
+#: A cell that trains, adds its steps to a file beside the run, and may fail afterwards.
+TRAINED = """
+from small_networks import MovedTextures, make_network
+config, draw = gdiv.training_config(4, batch=1), MovedTextures(32).draw
+training = gdiv.Training(make_network(), draw, config, study.checkpoint("raft"), title="")
+for pair, flow in training:
+    training.update(gdiv.sequence_loss(training.predict(pair), flow))
+    with (study.folder.parent / "steps").open("a") as file:
+        file.write(str(training.step))
+assert study.save("weights", training.network) is training.network
+assert not (study.folder.parent / "fails").exists()
+"""
 
 
 @pytest.fixture(scope="module")
@@ -361,3 +373,16 @@ def test_a_copy_of_the_notebooks_replaces_no_edited_one(tmp_path):
     first.write_text("mine")
     copy_notebooks(tmp_path)
     assert len(others) == 8 and first.read_text() == "mine"
+
+
+@pytest.mark.parametrize(("edit", "steps"), [("", "4"), ("# another loss", "1234")])
+def test_a_failure_after_a_training_repeats_it_only_if_the_notebook_changed(done, edit, steps):
+    done.edit("04", then=TRAINED)
+    (done.root / "fails").touch()
+    with pytest.raises(StudyError, match="AssertionError"):
+        done.run()
+    (done.root / "fails").unlink()
+    done.edit("04", then=TRAINED + edit)
+    assert done.run() == ["04"]
+    assert (done.root / "steps").read_text() == "1234" + steps
+    assert not list(done.folder.glob("checkpoints/*"))

@@ -15,10 +15,12 @@ from counted_pairs import make_counted_pairs
 from small_networks import make_network
 from tiny_study import NUMBERS, dataset, read_text_of, table
 
+import gdiv
 from gdiv.base.errors import StudyError
 from gdiv.base.files import list_files
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError
 from gdiv.jobs.output_folder import write_outputs
+from gdiv.raft.checkpoints import set_aside, write_checkpoint
 from gdiv.scenes.rasters import DamageError
 from gdiv.study import results
 from gdiv.study.upkeep import check_study, clean_study, is_study
@@ -183,11 +185,17 @@ def test_cleaning_removes_a_whole_run_with_its_replaced_results(tiny):
 def test_cleaning_leaves_the_files_of_the_user(tiny):
     tiny.run()
     tiny.begin("03").save("mine", table(""))
-    own = ["raft", "joint-replaced-2", "joint.12-34.part"]
-    users = ["checkpoints/raft-final.safetensors", "data/pairs.csv", "records/a.json", "stakes.csv"]
-    for name in (*users, *(f"checkpoints/{name}.safetensors" for name in own)):
-        (tiny.folder / name).parent.mkdir(exist_ok=True)
+    checkpoints = tiny.folder / "checkpoints"
+    for _ in range(2):
+        write_checkpoint(checkpoints / "raft.safetensors", {}, {"step": 1})
+        with pytest.warns(UserWarning, match="another run"):
+            set_aside(checkpoints / "raft.safetensors")
+    write_checkpoint(checkpoints / "raft.safetensors", {}, {"step": 1})
+    gdiv.save_weights(gdiv.new_network(), checkpoints / "raft-final.safetensors")
+    users = ["checkpoints/joint.safetensors", "data/pairs.csv", "records/a.json", "stakes.csv"]
+    for name in (*users, "checkpoints/joint.12-34.part.safetensors"):
         (tiny.folder / name).write_text("mine")
+    users.append("checkpoints/raft-final.safetensors")
     assert clean_study(tiny.folder) == sorted([*users, "data/mine.csv"])
 
 

@@ -4,6 +4,7 @@ import json
 import re
 import shutil
 
+import nbformat
 import pandas as pd
 import pytest
 import rasterio
@@ -126,6 +127,50 @@ def test_an_equal_training_changes_nothing_and_another_loss_does(copy, tmp_path)
     assert study.open("joint-raft")
     with pytest.raises(StudyError, match="run notebook 07"):
         study.open("scores")
+
+
+#: A network that finds one pixel to the right everywhere, which is 10 m/yr.
+CONSTANT = """
+class Constant(torch.nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.idle = torch.nn.Parameter(torch.zeros(()))
+
+    def forward(self, reference, secondary):
+        return [0 * self.idle + torch.cat([0 * reference + 1, 0 * reference], 1)]
+
+model = Constant()
+"""
+
+
+@pytest.mark.push
+def test_notebook_07_scores_the_network_that_notebook_04_has_built(copy, tmp_path):
+    mine = shutil.copytree(ROOT / "notebooks", tmp_path / "mine")
+    (path,) = mine.glob("04_*.ipynb")
+    notebook = nbformat.read(path, 4)
+    (cell,) = (each for each in notebook.cells if each.source.startswith("model = gdiv.new_"))
+    cell.source = CONSTANT + cell.source.partition("\n")[2]
+    nbformat.write(notebook, path)
+    gdiv.run_study("synthetic", "smoke", workspace=copy, only="04,07", notebooks=mine)
+    study = gdiv.open_study("synthetic", "smoke", workspace=copy)
+    assert float(study.open("paper-raft").vx.mean()) == pytest.approx(10, rel=0.1)
+    scores = study.open("scores").set_index("method")
+    assert scores.on_ground["paper-raft"] == pytest.approx(10, rel=0.1)
+
+
+@pytest.mark.push
+def test_the_manual_trains_scores_and_stores_torchvisions_raft(copy, tmp_path, monkeypatch, capsys):
+    page = (ROOT / "docs" / "howto" / "own_network.md").read_text(encoding="utf-8")
+    code = "\n".join(re.findall(r"```python\n(.*?)```", page, re.DOTALL))
+    code = code.replace('"synthetic"', f'"synthetic", "smoke", workspace={str(copy)!r}')
+    code, count = re.subn(r"steps=\d+", "steps=3", code)
+    monkeypatch.chdir(tmp_path)
+    exec(code, variables := {})
+    assert count == 1 and re.search(r"mine +[\d.]+ +[\d.]+", capsys.readouterr().out)
+    trained, loaded = variables["training"].network, variables["network"]
+    pair = variables["tiles"]["test"][0][0]
+    flow = gdiv.predict_flow(trained, *pair)
+    assert loaded is not trained and flow.any() and (gdiv.predict_flow(loaded, *pair) == flow).all()
 
 
 def test_the_experiments_score_each_variant_with_each_seed(copy):
