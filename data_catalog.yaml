@@ -435,7 +435,7 @@ profiles:
     pairing: paper
     usable_scenes: [7, 10, 17]
     tile: 256
-    train_steps: 6000 # four core-hours on tiles of half the side
+    train_steps: 6000
     batch: 2
     chain: # the band is the `image` of the source, near infrared
       min_texture: 0.8

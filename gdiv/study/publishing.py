@@ -174,7 +174,7 @@ def find_published(name: str) -> Path:
 
     Parameters
     ----------
-    name : {"rhone-maps.png", "moving-ice.png", "rhone-scores.csv"}
+    name : {"rhone-maps.png", "moving-ice.png", "rhone-scores.csv", "rhone-ablation.csv"}
         Name of the file.
 
     Returns
