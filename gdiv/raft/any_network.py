@@ -5,11 +5,13 @@ A network of pairs is called with two images ``(B, C, H, W)``, and returns a lis
 """
 
 from collections.abc import Callable
+from copy import deepcopy
 from typing import Any
 
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
+from torch.overrides import TorchFunctionMode
 
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.paper_network import Raft
@@ -52,6 +54,23 @@ def find_device(network: nn.Module) -> torch.device:
     """Find the device of a network; one without weights runs on the CPU."""
     weights = next(network.parameters(), None)
     return torch.device("cpu") if weights is None else weights.device
+
+
+def copy_network[Module: nn.Module](network: Module) -> Module:
+    """Copy a network, also one that keeps its last activations, as torchvision's RAFT does."""
+    with _DetachingCopies():
+        return deepcopy(network)
+
+
+class _DetachingCopies(TorchFunctionMode):
+    """Detaches tensors from their graph when they are copied; PyTorch would refuse them."""
+
+    def __torch_function__(
+        self, function: Any, types: Any, arguments: Any = (), options: Any = None
+    ) -> Any:
+        if function is Tensor.__deepcopy__ and not arguments[0].is_leaf:
+            return arguments[0].detach()
+        return function(*arguments, **(options or {}))
 
 
 def name_layers(network: nn.Module) -> dict[str, str]:

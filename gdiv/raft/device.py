@@ -4,14 +4,13 @@ import os
 import warnings
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from copy import deepcopy
 from functools import cache
 from threading import RLock
 
 import torch
 
 from gdiv.base.errors import FixableError
-from gdiv.raft.any_network import find_device
+from gdiv.raft.any_network import copy_network, find_device
 from gdiv.raft.paper_network import Raft
 
 #: Environment variable that overrides the choice of the device.
@@ -71,7 +70,7 @@ def on_fastest_device[Module: torch.nn.Module](network: Module) -> Module:
     """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
     if find_device(network).type != "cpu" or (device := choose_device()) == "cpu":
         return network
-    return deepcopy(network).to(device)
+    return copy_network(network).to(device)
 
 
 @cache  # every pair that is matched asks again

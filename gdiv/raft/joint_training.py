@@ -1,7 +1,6 @@
 """Train the joint RAFT on tiles of the ice that the stack trusts."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from copy import deepcopy
 from os import PathLike
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -15,6 +14,7 @@ from torch.utils.data import default_collate
 from gdiv.base.errors import InputError
 from gdiv.pixels.arrays import Flow, Mask
 from gdiv.pixels.cells import PATCH, pool
+from gdiv.raft.any_network import copy_network
 from gdiv.raft.joint_costs import MAIN, SHORT, Frames
 from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import FINE_STEP, Costs, JointRaft, Volume, cut_cells
@@ -150,7 +150,7 @@ def _make_initial_network(given: JointRaft | str | Path | None, seed: int) -> Jo
         with torch.random.fork_rng(devices=[]):
             torch.default_generator.manual_seed(seed)
             return JointRaft()
-    network = load_weights(given)[0] if isinstance(given, str | PathLike) else deepcopy(given)
+    network = load_weights(given)[0] if isinstance(given, str | PathLike) else copy_network(given)
     check_runnable(network)
     if not isinstance(network, JointRaft):
         raise TypeError(

@@ -1,7 +1,6 @@
 """Apply a network of pairs to chosen pairs, or to any cube."""
 
 import warnings
-from copy import deepcopy
 from threading import Lock
 
 import numpy as np
@@ -22,6 +21,7 @@ from gdiv.paper.procedure import (
     screen_pairs,
 )
 from gdiv.pixels.arrays import Flow, Image, Mask
+from gdiv.raft.any_network import copy_network
 from gdiv.raft.device import on_fastest_device, one_thread_on_mps
 from gdiv.raft.pair_flow import MIN_TILE, TILE, evaluate_flow
 from gdiv.raft.paper_network import Raft
@@ -157,7 +157,7 @@ def predict_pairs(
     """
     check_runnable(network)
     needs_tiles = not isinstance(network, Raft) or network.config.norm
-    matcher = _Matcher(deepcopy(network).eval(), max(tile, MIN_TILE) if needs_tiles else None)
+    matcher = _Matcher(copy_network(network).eval(), max(tile, MIN_TILE) if needs_tiles else None)
     return match_pairs(images, pairs, chain, matcher, within).assign_attrs(matcher="paper-raft")
 
 

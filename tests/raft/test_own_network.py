@@ -90,6 +90,7 @@ def test_tiles_return_to_their_places_and_gaps_are_zero(shape):
 def test_pairs_are_matched_in_evaluation_mode_with_the_weights_of_the_call():
     network = Plain().train()
     expected = gdiv.predict_flow(network, *IMAGES)
+    network.activations = [2 * network.layers[0].weight]  # as a training can leave them
     cube = xr.Dataset({"reflectance": (("scene", "y", "x"), IMAGES)}, {"scene": ["a", "b"]})
     lazy = gdiv.predict_pairs(cube, make_pair_table(0, 0), Chain(), network)
     nn.init.zeros_(network.layers[0].weight)
