@@ -65,8 +65,11 @@ lint-text:
 	$(RUN)/numpydoc lint $$(find gdiv -name '*.py')
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
 
+# uv prefers one version for all systems, so the upper bounds for macOS in pyproject.toml would hold back the others.
+BEYOND_MACOS := "netcdf4>=1.7.5" "opencv-python-headless>=5.1" "rasterio>=1.5.2"
 constraints:  ## regenerate constraints.txt and binder/requirements.txt; UPGRADE=--upgrade also upgrades existing pins
-	uv pip compile pyproject.toml --all-extras --universal --python-version 3.14 --fork-strategy fewest \
+	printf '%s; sys_platform != "darwin"\n' $(BEYOND_MACOS) | \
+	uv pip compile pyproject.toml --constraint - --all-extras --universal --python-version 3.14 \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 	sh binder/pin
 

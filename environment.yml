@@ -38,6 +38,7 @@ dependencies:
   - pooch>=1.8.2
   - pyarrow>=21
   - pydantic>=2.11
+  - pygments<3
   - pyproj>=3.7
   - pystac-client>=0.8.5
   - pystac>=1.12.2

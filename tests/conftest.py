@@ -5,6 +5,7 @@ import os
 import re
 import subprocess
 import sys
+from importlib.metadata import version
 
 import pytest
 from browsing import CHROMIUM
@@ -45,6 +46,13 @@ os.environ |= {
 os.environ["GDIV_TRUST_LINKS"] = "1"
 # Tests demand the numbers of a CPU, and some virtual Macs announce a GPU that does not work.
 os.environ["GDIV_DEVICE"] = "cpu"
+
+
+def pytest_configure(config):
+    """Ignore NumPy's warning about the last netCDF4 for macOS 14, where tests write netCDF."""
+    if version("netcdf4") == "1.7.4":
+        rule = "ignore:Setting the shape on a NumPy array:DeprecationWarning"
+        config.addinivalue_line("filterwarnings", rule)
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -12,7 +12,7 @@ def crowded_dates(summers=4, scenes=12):
     """Dates of two orbits that pass two and eight days after each other, from August on."""
     days = 10 * (np.arange(scenes) // 2) + 2 * (np.arange(scenes) % 2)
     starts = [pd.Timestamp(2020 + n, 8, 5 + n) for n in range(summers)]
-    return pd.DatetimeIndex([each + pd.Timedelta(days=day) for each in starts for day in days])
+    return pd.DatetimeIndex([each + pd.Timedelta(day, "D") for each in starts for day in days])
 
 
 def ragged_line(length, seed=5):

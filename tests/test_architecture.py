@@ -96,8 +96,8 @@ def test_environment_and_pyproject_name_the_same_packages():
     wanted = {f"libgdal-{name.lower()}" for name in CONDA_DRIVERS.values()}  # wheels have them
     for requirement in requirements:
         name = re.match(r"[\w-]+", requirement).group()
-        # The file has no conditions; its pip step applies the bounds of single platforms.
-        if name not in from_pip and "sys_platform" not in requirement:
+        # The file has no conditions; its pip step applies the bounds that have one.
+        if name not in from_pip and ";" not in requirement:
             wanted.add(conda_names.get(name, name) + requirement.removeprefix(name))
     assert conda == wanted
 

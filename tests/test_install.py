@@ -9,16 +9,40 @@ import subprocess
 import sys
 import tomllib
 import zipfile
+from importlib.metadata import distribution
 
 import pytest
 from core_install import BLOCK
 from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
 from places import ROOT
 
 posix = pytest.mark.skipif(
     sys.platform == "win32", reason="shell scripts as they run under make on Linux and macOS"
 )
 TOOLS = ("sh", "tr", "uname", "env")
+PYPROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
+
+#: Colab, and its versions in pip-freeze.txt of googlecolab/backend-info, autumn 2026.
+COLAB = {"python_version": "3.13", "python_full_version": "3.13.0", "sys_platform": "linux"}
+LOADED_IN_COLAB = {
+    "matplotlib": "3.10.0",
+    "numpy": "2.1.3",
+    "pandas": "2.2.3",
+    "requests": "2.32.4",
+}
+INSTALLED_IN_COLAB = {
+    "bokeh": "3.8.2",
+    "dask": "2026.8.0",
+    "distributed": "2026.8.0",
+    "geopandas": "1.2.0",
+    "holoviews": "1.23.2",
+    "nbclient": "0.10.4",
+    "numba": "0.61.2",
+    "scipy": "1.16.3",
+    "torch": "2.11.0",
+    "xarray": "2025.12.0",
+}
 
 
 @pytest.fixture
@@ -171,17 +195,65 @@ assert (velocity.flags == 0).any()
     assert (tmp_path / "velocity" / "map.png").is_file()
 
 
-def test_the_extra_for_colab_accepts_the_packages_that_its_kernel_has_loaded():
-    """Versions from pip-freeze.txt of googlecolab/backend-info, autumn 2026."""
-    colab = {"numpy": "2.1.3", "requests": "2.32.4", "pandas": "2.2.3", "matplotlib": "3.10.0"}
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-    extras = project["optional-dependencies"]
-    assert extras["notebooks"][0] == "gdiv[maps,train]"
-    wanted = project["dependencies"] + extras["maps"] + extras["train"] + extras["notebooks"]
-    bounds = {each.name: each.specifier for each in map(Requirement, wanted)}
-    assert all(version in bounds[name] for name, version in colab.items())
-    assert not {"ipykernel", "ipython", "jupyterlab", "notebook"} & set(bounds)
+def list_requirements(extra):
+    """List gdiv's own requirements with an extra, including those of the extras that it names."""
+    project = PYPROJECT["project"]
+    requirements = []
+    pending = [*project["dependencies"], f"gdiv[{extra}]"]
+    while pending:
+        requirement = Requirement(pending.pop())
+        if requirement.name != "gdiv":
+            requirements.append(requirement)
+            continue
+        for name in requirement.extras:
+            pending += project["optional-dependencies"][name]
+    return requirements
+
+
+def applies(requirement, system):
+    return not requirement.marker or requirement.marker.evaluate(system | {"extra": ""})
+
+
+def test_the_extra_for_colab_keeps_the_packages_that_its_kernel_has_loaded():
+    """Follow the requirements of every package that pip must install or upgrade there."""
+    own = [each for each in list_requirements("notebooks") if applies(each, COLAB)]
+    assert not {"ipykernel", "ipython", "jupyterlab", "notebook"} & {each.name for each in own}
+    pending, followed = list(own), set()
+    while pending:
+        requirement = pending.pop()
+        name = canonicalize_name(requirement.name)
+        present = (LOADED_IN_COLAB | INSTALLED_IN_COLAB).get(name)
+        if name in followed or (present and present in requirement.specifier):
+            continue
+        assert name not in LOADED_IN_COLAB, f"{requirement} replaces version {present}"
+        followed.add(name)
+        # pip takes the newest version within gdiv's bounds, which need not be the installed one.
+        installed = distribution(name)
+        if all(installed.version in each.specifier for each in own if each.name == name):
+            further = map(Requirement, installed.requires or [])
+            pending += [each for each in further if applies(each, COLAB)]
+    assert {"rioxarray", "stackstac", "xarray", "zarr"} <= followed
     assert "gdiv[notebooks] @ git" in (ROOT / "docs" / "install.md").read_text(encoding="utf-8")
+
+
+@pytest.mark.parametrize("platform", ["linux", "win32"])
+def test_the_upper_bounds_for_macos_hold_back_no_pin_of_another_system(platform):
+    system = {"sys_platform": platform}
+    lines = (ROOT / "constraints.txt").read_text().splitlines()
+    pins = [Requirement(line) for line in lines if "==" in line]
+    pinned = {pin.name: str(pin.specifier).lstrip("=") for pin in pins if applies(pin, system)}
+    bounds = [
+        each
+        for each in list_requirements("all")
+        if applies(each, {"sys_platform": "darwin"}) and not applies(each, system)
+    ]
+    assert bounds and [each for each in bounds if pinned[each.name] in each.specifier] == []
+
+
+def test_the_tests_ignore_no_warning_that_announces_a_change_to_users():
+    rules = PYPROJECT["tool"]["pytest"]["ini_options"]["filterwarnings"]
+    assert rules[0] == "error"
+    assert [rule for rule in rules if re.search(":(Deprecation|Future)Warning", rule)] == []
 
 
 @pytest.mark.run

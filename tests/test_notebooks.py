@@ -10,6 +10,7 @@ from importlib.metadata import packages_distributions
 import nbformat
 import pytest
 from browsing import CELLS, IDLE, needs_chromium, open_in_lab, serving_lab, watch_page
+from nbclient import NotebookClient
 from places import ROOT
 
 import gdiv
@@ -67,6 +68,17 @@ def test_links_have_a_target(is_copied, tmp_path):
         for link in re.findall(r"\]\((?!http|#)([^)#]+)", cell.source)
     ]
     assert links and [link for link in links if not link.exists()] == []
+
+
+@pytest.mark.slow
+@pytest.mark.push
+def test_a_traceback_shows_the_failing_line_without_raw_colour_codes():
+    line = 'speed = {"rhone": 40}["aletsch"]'
+    content = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(line)])
+    NotebookClient(content, kernel_name="python3", allow_errors=True).execute()
+    (error,) = content.cells[0].outputs
+    shown = re.sub(r"\x1b\[[\d;]*m", "", "\n".join(error.traceback))
+    assert line in shown and "KeyError" in shown
 
 
 @pytest.fixture(scope="module")

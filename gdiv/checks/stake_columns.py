@@ -78,7 +78,7 @@ GLAMOS_HEADINGS = {
 #: System of the release of 2025, for a copy without the row of units.
 LV03 = "EPSG:21781"
 #: Longest survey of one year: the visits in autumn fall between August and November.
-ONE_YEAR = pd.Timedelta(days=365 + 120)
+ONE_YEAR = pd.Timedelta(365 + 120, "D")
 #: Distance from its path within which a stake is drilled in again, m.
 RESET = 100
 

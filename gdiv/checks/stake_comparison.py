@@ -55,7 +55,7 @@ COMPONENTS = ["vx", "vy", "vx_error", "vy_error"]
 #: Pixels beyond a point that its interpolation may read.
 MARGIN = 2
 EPOCH = pd.Timestamp("2000-01-01")
-DAY = pd.Timedelta(days=1)
+DAY = pd.Timedelta(1, "D")
 
 
 class Paths(NamedTuple):

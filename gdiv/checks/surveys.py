@@ -38,7 +38,7 @@ SOUTHERN_SUMMER = 10
 #: Distance over which a direction is converted, in units of the map, far above PROJ's rounding.
 STEP = 100
 EARTH = pyproj.Geod(ellps="WGS84")
-YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
+YEAR = pd.Timedelta(DAYS_PER_YEAR, "D")
 #: Steps from which their scatter can be measured.
 MIN_STEPS = 6
 #: Usual step of a logger at most, days. Longer steps are surveys, which are compared as they are.
@@ -220,7 +220,7 @@ def _as_survey(steps: gpd.GeoDataFrame, error: float) -> gpd.GeoDataFrame:
 
 def warn_of_short_surveys(table: pd.DataFrame) -> None:
     """Name the single surveys whose difference from the map may be the error of their positions."""
-    days = (table.end - table.start) / pd.Timedelta(days=1)
+    days = (table.end - table.start) / pd.Timedelta(1, "D")
     in_metres = table.vector_difference * days / DAYS_PER_YEAR
     is_far = table.vector_difference > table.estimated
     if (is_short := (days < SHORT_DAYS) & is_far & (in_metres < HANDHELD)).any():

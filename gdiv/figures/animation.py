@@ -125,7 +125,7 @@ def follow_ice(field: Field, summers: xr.DataArray) -> Points:
     grid = np.stack(np.meshgrid(summers.x[every], summers.y[every]), -1).reshape(-1, 2)
     places = [grid[field.nearest(field.measured, grid)]]
     by_year = {int(own["year"]): np.stack([own.vx, own.vy]) for own in each_year(field.dataset)}
-    intervals = np.diff(summers.time.values) / pd.Timedelta(days=DAYS_PER_YEAR)
+    intervals = np.diff(summers.time.values) / pd.Timedelta(DAYS_PER_YEAR, "D")
     for year, interval in zip(summers.season.values[1:], intervals, strict=True):
         own = by_year.get(year, field.vectors)
         velocity = field.sample(np.where(np.isnan(own), field.vectors, own), places[-1]).T

@@ -43,7 +43,7 @@ GAMMA = 0.75  # below 1 brightens dark rock, chosen by eye on the twin
 SITE_WIDTH = 5.9  # inches, which leave room for the globe
 GLOBE_BOX = (1.03, 0.73, 0.27, 0.27)  # of the panel: left, bottom, width and height
 GLOBE_TILT = 0.7  # of the latitude, so that the globe shows more than the pole at high latitudes
-MARGIN = pd.Timedelta(days=5)  # before the first and after the last scene of all seasons
+MARGIN = pd.Timedelta(5, "D")  # before the first and after the last scene of all seasons
 #: Days up to which a timeline has several ticks per month; a longer one has at least two months.
 SHORT_SEASON = 62
 LABEL_LIFT = 6  # points from a dropped scene to its label

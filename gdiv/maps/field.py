@@ -217,4 +217,4 @@ def _travel_years(velocity: xr.Dataset) -> float:
     if not is_pair:
         return 0.0
     span = pd.Timestamp(attributes["date_end"]) - pd.Timestamp(attributes["date_start"])
-    return span / pd.Timedelta(days=DAYS_PER_YEAR)
+    return span / pd.Timedelta(DAYS_PER_YEAR, "D")

@@ -25,7 +25,7 @@ SPANNED = "date_comment"
 #: A period in a title.
 TITLE_PERIOD = re.compile(r", \d{4}-\d\d-\d\d( [\d:]+)? to \d{4}-\d\d-\d\d( [\d:]+)?")
 #: Shorter periods are stated with the time of day, whose omission would change them by over 3 %.
-SHORT = pd.Timedelta(days=30)
+SHORT = pd.Timedelta(30, "D")
 #: Fraction of the time of a mean that may lie between its maps. The mean dates of successive
 #: means of pairs differ by a few weeks.
 MAX_GAPS = 0.1
@@ -86,7 +86,7 @@ def state_part_of_year(attributes: Mapping[Any, Any]) -> str | None:
     if "date_start" not in attributes:
         return f"the {part}s"
     start, end = (pd.Timestamp(attributes[name]) for name in ("date_start", "date_end"))
-    plural = "s" * (attributes.get(PERIODS, 1) > 1 or end - start > pd.Timedelta(days=365))
+    plural = "s" * (attributes.get(PERIODS, 1) > 1 or end - start > pd.Timedelta(365, "D"))
     return f"the {part}{plural} from {format_period(start, end)}"
 
 

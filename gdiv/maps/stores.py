@@ -222,6 +222,8 @@ def _create_netcdf(dataset: xr.Dataset, path: Path) -> None:
             warnings.catch_warnings(),
         ):
             warnings.filterwarnings("ignore", "endian-ness")  # Zarr names the native order
+            # NumPy 2.5 warns about netCDF4 1.7.4, the last release with wheels for macOS 14.
+            warnings.filterwarnings("ignore", "Setting the shape", DeprecationWarning)
             dataset.to_netcdf(plain, engine="netcdf4")
     except RuntimeError as error:  # HDF5 reports a full disk in this way
         raise OSError(errno.EIO, str(error)) from None

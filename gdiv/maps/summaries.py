@@ -160,7 +160,7 @@ def summarise_pair(pair: xr.Dataset, velocity: xr.Dataset) -> dict[str, Any]:
     target = ~has_flag(velocity["flags"], "outside_outline").values
     stable = pair.stable.values if "stable" in pair else np.zeros_like(target)
     start, end = attributes["date_start"], attributes["date_end"]
-    days = (pd.Timestamp(end) - pd.Timestamp(start)) / pd.Timedelta(days=1)
+    days = (pd.Timestamp(end) - pd.Timestamp(start)) / pd.Timedelta(1, "D")
     pixel = pair.attrs["spacing"] / pair.map_scale.mean()  # metres on the ground
     return {
         "reference_date": start,

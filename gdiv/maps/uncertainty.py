@@ -130,7 +130,7 @@ def middle_years(start: Any, end: Any) -> Series:
     """Compute the middles of some periods, in years since the first."""
     start, end = pd.DatetimeIndex(start), pd.DatetimeIndex(end)
     middles = start + (end - start) / 2
-    return np.asarray((middles - middles[0]) / pd.Timedelta(days=DAYS_PER_YEAR))
+    return np.asarray((middles - middles[0]) / pd.Timedelta(DAYS_PER_YEAR, "D"))
 
 
 def fit_trend(times: Series, values: Any, errors: Any) -> Trend:

@@ -38,7 +38,7 @@ PREFIX = "annual_"
 #: Coordinates of the years.
 LABELS = ("year", "start", "end")
 #: Longest time from a scene to the middle of its season.
-LONGEST_SEASON = pd.Timedelta(days=270)
+LONGEST_SEASON = pd.Timedelta(270, "D")
 
 
 def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:

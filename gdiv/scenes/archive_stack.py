@@ -394,7 +394,8 @@ def _group(files: pd.DataFrame) -> dict[str, Bands]:
 @contextmanager
 def _readers() -> Iterator[ThreadPool]:
     """Start threads that end with an error; unlike an executor, Ctrl-C leaves a stalled one."""
-    with ThreadPool(WORKERS) as pool:
+    # pandas enables all deprecation warnings for a moment, which threads can make permanent.
+    with warnings.catch_warnings(), ThreadPool(WORKERS) as pool:
         try:
             yield pool
         except Exception:

@@ -27,6 +27,7 @@ damaged in every attempt while the server answers, raises a DamageError.
 import re
 import threading
 import time
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
@@ -320,6 +321,9 @@ def sign_link(link: str) -> str:
     address = urlparse(link)
     if not address.netloc.endswith(AZURE):
         return link
+    # The client uses a deprecated form of pydantic. Threads sign links, so `catch_warnings` would
+    # be unsafe.
+    warnings.filterwarnings("ignore", "Support for class-based `config`", DeprecationWarning)
     with requires("glacier", "this source"):
         from planetary_computer import sas
         from planetary_computer.utils import parse_blob_url

@@ -170,7 +170,7 @@ def describe_pair(
 
 
 def _days_between(reference: dict[Any, Any], secondary: dict[Any, Any]) -> float:
-    return (secondary["date"] - reference["date"]) / pd.Timedelta(days=1)
+    return (secondary["date"] - reference["date"]) / pd.Timedelta(1, "D")
 
 
 def _season_difference(days: Any) -> Any:

@@ -103,7 +103,7 @@ def complete_orbits(scenes: pd.DataFrame) -> pd.DataFrame:
 def _find_tracks(times: pd.Series, cycles: tuple[int, ...]) -> pd.Series | None:
     """Number each scene by its day in the first cycle that fits."""
     # Rounded, since a track may be passed around midnight UTC.
-    days = ((times - times.iloc[0]) / pd.Timedelta(days=1)).round()
+    days = ((times - times.iloc[0]) / pd.Timedelta(1, "D")).round()
     # Composites bear the same dates in each year; only leap years would part their tracks.
     dates = times.dt.strftime("%m-%d").nunique()
     for cycle in cycles:

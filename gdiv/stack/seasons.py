@@ -27,7 +27,7 @@ MOSTLY = 0.75
 
 def to_years(dates: pd.DatetimeIndex) -> Series:
     """Count the years since the first date."""
-    return ((dates - dates[0]) / pd.Timedelta(days=DAYS_PER_YEAR)).to_numpy()
+    return ((dates - dates[0]) / pd.Timedelta(DAYS_PER_YEAR, "D")).to_numpy()
 
 
 def find_spans(seasons: Integers, within: bool) -> list[Span]:

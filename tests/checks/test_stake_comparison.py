@@ -50,7 +50,7 @@ def test_accelerating_ice_agrees_with_its_stake_whatever_the_intervals(pair_year
         return (500 + x - 500_200) * np.expm1(0.1 * years)
 
     def after(years):
-        return str(pd.Timestamp("2020-09-01") + pd.Timedelta(days=365.25 * years))
+        return str(pd.Timestamp("2020-09-01") + pd.Timedelta(365.25 * years, "D"))
 
     period = {"first_date": after(0), "last_date": after(pair_years)} if pair_years else {}
     years = pair_years or 1e-6
@@ -163,7 +163,7 @@ def test_a_survey_takes_the_interval_that_contains_it():
 def log(start, end, every, scatter):
     """Positions on the centreline, which moves at 60 m/yr and then at 40."""
     dates = pd.date_range(start, end, freq=every)
-    years = (dates - pd.Timestamp("2021-08-15")) / pd.Timedelta(days=365.25)
+    years = (dates - pd.Timestamp("2021-08-15")) / pd.Timedelta(365.25, "D")
     x, y = scatter * np.random.default_rng(0).normal(size=(2, len(dates))) + CENTRE[:, None]
     x += np.where(years < 0, 60, 40) * years
     return pd.DataFrame({"name": "A", "date": dates, "x": x, "y": y, "crs": 32632})

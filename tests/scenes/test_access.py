@@ -2,9 +2,13 @@
 
 import copy
 import json
+import os
 import shutil
+import subprocess
+import sys
 import threading
 import time
+import warnings
 from itertools import count
 
 import cloudpickle
@@ -16,7 +20,6 @@ import rasterio.shutil
 from affine import Affine
 from local_archive import judge_from
 from odc.geo.geobox import GeoBox
-from planetary_computer.settings import Settings
 from rasters import write_geotiff
 from stac_server import Handler, StacServer
 
@@ -26,6 +29,11 @@ from gdiv.catalog import Bucket, load_catalog
 from gdiv.scenes.choose import grid_of_items
 from gdiv.scenes.load import request_numbers, sign_link
 from gdiv.scenes.rasters import DamageError
+
+with warnings.catch_warnings(
+    action="ignore", category=DeprecationWarning
+):  # of its use of pydantic
+    from planetary_computer.settings import Settings
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 GRID = GeoBox((300, 300), Affine(10, 0, 500000, 0, -10, 5000000), "EPSG:32632")
@@ -282,3 +290,16 @@ def test_links_are_signed_when_they_are_read_and_no_signature_is_kept(
 def test_no_other_host_gets_a_token():
     link = "https://archive.invalid/a.blob.core.windows.net/b/c.tif"
     assert sign_link(link) == link
+
+
+@pytest.mark.slow
+def test_the_first_signature_of_a_process_gives_no_deprecation_warning(server):
+    link = "https://scenes.blob.core.windows.net/files/a.tif"
+    code = f"from gdiv.scenes.load import sign_link; print(sign_link({link!r}))"
+    done = subprocess.run(
+        [sys.executable, "-W", "always::DeprecationWarning", "-c", code],
+        env=os.environ | {"PC_SDK_SAS_URL": f"{server.url}/token"},
+        capture_output=True,
+        text=True,
+    )
+    assert done.stdout.startswith(f"{link}?sig=") and done.stderr == ""

@@ -1,6 +1,7 @@
 """The cube of an archive has every useful pass once, as reflectance, and names lost scenes."""
 
 import copy
+import warnings
 
 import numpy as np
 import odc.stac
@@ -271,3 +272,19 @@ def test_neighbours_and_water_are_not_stable(small_world):
     small_world.items += write_scenes(small_world.folder, "17-00001", ["2020-01-01", "2020-02-01"])
     stable = open_glacier("Nirre", (2020, 2020)).stable
     assert stable[0, 20] and stable[-1, 100] and not stable[-1, 20] and not stable[0, 100]
+
+
+def test_reading_scenes_leaves_the_filters_of_warnings_unchanged(glacier, twin, monkeypatch):
+    """Threads that overlap within `catch_warnings`, which pandas uses, restore the wrong state."""
+    measure = ArchiveStack._measure_classes
+
+    def measure_and_leak(*arguments):
+        warnings.simplefilter("always", DeprecationWarning)
+        return measure(*arguments)
+
+    monkeypatch.setattr(ArchiveStack, "_measure_classes", measure_and_leak)
+    ice = twin["masks"].glacier.values
+    scenes = ArchiveStack(twin["items"], twin["source"], glacier, twin["grid"], ice)
+    before = list(warnings.filters)
+    scenes.screen(30)
+    assert scenes.used.clear.notna().all() and warnings.filters == before

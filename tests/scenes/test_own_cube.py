@@ -19,7 +19,7 @@ from gdiv.scenes import regridding
 from gdiv.scenes.grid import pixel_centres, with_crs
 from gdiv.scenes.own_cube import restore_order, standardise_cube
 
-TIMES = pd.DatetimeIndex(DATES) + pd.Timedelta(hours=10)
+TIMES = pd.DatetimeIndex(DATES) + pd.Timedelta(10, "h")
 NUMBERS = np.stack([render(), render(moved=True)])
 AXES = pixel_centres(GRID)
 #: Ice that is not symmetric, so that a flip shows.

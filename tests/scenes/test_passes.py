@@ -59,7 +59,7 @@ def test_an_older_version_of_a_scene_does_not_fill_the_gaps_of_the_newest():
 
 def test_no_orbit_is_inferred_while_three_satellites_fly():
     dates = pd.date_range("2024-07-01", periods=8, freq="5D")
-    times = dates.union(dates + pd.Timedelta(days=365))
+    times = dates.union(dates + pd.Timedelta(365, "D"))
     orbits = complete_orbits(pd.DataFrame({"time": times, "orbit": 0, "resolution": 10.0})).orbit
     assert orbits[:8].all() and not orbits[8:].any()
 
