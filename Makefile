@@ -13,8 +13,10 @@ help:  ## list the commands
 
 # Few pairs, short trainings and a small test; binder/demo has the same options.
 STORY := -p max_pairs=4 -p steps=200 -p joint_steps=200 -p test_side=320
+# gdiv refuses a parameter that is given twice, so those in OPTIONS are left out here.
+OVERRIDDEN = $(foreach word,$(OPTIONS),$(firstword $(subst =, ,$(word)))=%)
 study: $(ENV)/study.ready  ## run the study on the synthetic valley glacier
-	$(RUN)/gdiv run synthetic $(STORY) $(OPTIONS)
+	$(RUN)/gdiv run synthetic $(addprefix -p ,$(filter-out -p $(OVERRIDDEN),$(STORY))) $(OPTIONS)
 
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)

@@ -45,8 +45,10 @@ def main(options: list[str]) -> int:
     items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
     if not items.with_name(STAKES).exists():
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
-    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "--workspace", str(WORKSPACE)]
-    words += [*PARAMETERS, *options]
+    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "-o", str(WORKSPACE)]
+    if not any(option.startswith("all_years=") for option in options):
+        words += PARAMETERS
+    words += options
     print("gdiv", *words, flush=True)
     return command.main(words)
 

@@ -87,7 +87,7 @@ def check_study(archive: Archive, served: int, arguments: argparse.Namespace) ->
     source = f"{SOURCE}@{archive.stac_url}"
     command = [sys.executable, "-m", "gdiv"]
     shared = [GLACIER, "--profile", arguments.profile, "--source", source]
-    options = [*shared, "--workspace", str(WORKSPACE), *["--only", "01,02"] * arguments.loading]
+    options = [*shared, "-o", str(WORKSPACE), *["--only", "01,02"] * arguments.loading]
     print(f"{served} scenes at {archive.stac_url}\ngdiv run {' '.join(options)}", flush=True)
 
     # The files of this archive must enter neither the user's cache nor that of `gdiv glacier`.

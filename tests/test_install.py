@@ -306,3 +306,11 @@ def test_the_cuda_build_suits_the_card_and_replaces_another_only_on_request(
     assert installed.read_text().startswith(f"torch==2+{build}")
     pins = (ROOT / re.findall(r"--constraint (\S+)", done.stdout)[-1]).read_text()
     assert "numpy==" in pins and ("cuda-toolkit" in pins) == ("torch==" in pins) == (build == "cpu")
+
+
+@posix
+@pytest.mark.skipif(not shutil.which("make"), reason="make is not installed")
+def test_a_parameter_in_the_options_of_make_replaces_that_of_the_demo():
+    command = ["make", "--dry-run", "study", "OPTIONS=--only 04 -p steps=500"]
+    printed = subprocess.check_output(command, cwd=ROOT, text=True)
+    assert re.findall(r"-p (\w*steps=\d+)", printed) == ["joint_steps=200", "steps=500"]

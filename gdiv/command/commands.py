@@ -47,6 +47,10 @@ Examples:
 class _Commands(click.Group):
     command_class = shared.Command
 
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        shared.refuse_repeated_options(self, ctx, args)
+        return super().parse_args(ctx, args)
+
     def list_commands(self, ctx: click.Context) -> list[str]:
         return list(self.commands)  # the most useful ones first
 

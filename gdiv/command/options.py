@@ -34,9 +34,27 @@ class Command(click.Command):
                 words += ["--at", word]
             else:
                 words.append(f" {word}" if is_negative and last != "--at" else word)
+        refuse_repeated_options(self, ctx, words)
         rest = super().parse_args(ctx, words)
         ctx.params = expand_home(ctx.params)  # a shell leaves it in --output=~/velocity
         return rest
+
+
+def refuse_repeated_options(command: click.Command, ctx: click.Context, words: list[str]) -> None:
+    """Refuse a second value for an option that takes one, since Click would keep only the last."""
+    _, _, parameters = command.make_parser(ctx).parse_args(list(words))
+    # The contexts share this, so that --catalog also counts before the name of a command.
+    given = ctx.meta.setdefault("gdiv.given_options", set())
+    for option in parameters:
+        if not isinstance(option, click.Option) or option.multiple or option.is_flag:
+            continue
+        if option.name in given:
+            raise click.UsageError(
+                f"{option.opts[-1]} was given more than once, but takes one value; join your "
+                "values in one file or list, or choose one.",
+                ctx,
+            )
+        given.add(option.name)
 
 
 def _read_years(_: click.Context, __: click.Parameter, given: str | None) -> list[int] | None:
@@ -125,7 +143,7 @@ OVERWRITE = flag("--overwrite", "discard gdiv's earlier results; else they are k
 STUDY = together(
     profile("demo"),
     SOURCE,
-    text("-o --output --workspace", "DIR", "folder of the run; default: runs/GLACIER-PROFILE"),
+    text("-o --output", "DIR", "folder of the run; default: runs/GLACIER-PROFILE"),
     CATALOG,
 )
 #: Those that describe the scenes of a folder for a study.

@@ -26,10 +26,8 @@ def run_and_report(
     **study: Any,
 ) -> None:
     """Run a study of a glacier, or of a folder of `scenes`; `study` is for `gdiv.run_study`."""
-    if faulty := [each for each in parameter if "=" not in each[1:]]:
-        raise StudyError(f"-p {faulty[0]} must have the form NAME=VALUE")
-    parameters = dict(each.split("=", 1) for each in parameter)
-    parameters |= {name: given for name in ("years", "season") if (given := study.pop(name))}
+    options = {name: given for name in ("years", "season") if (given := study.pop(name))}
+    parameters = _join_parameters(options, parameter)
     study["workspace"], catalog = study.pop("output"), own_catalog()
     if scenes:
         if study["glacier"] or study["source"]:
@@ -56,10 +54,23 @@ def run_and_report(
         _report(run_study(parameters=parameters, **study))
 
 
+def _join_parameters(options: dict[str, Any], assignments: Sequence[str]) -> dict[str, Any]:
+    """Add each ``-p NAME=VALUE`` to the parameters that have options of their own."""
+    parameters = dict(options)
+    for assignment in assignments:
+        if "=" not in assignment[1:]:
+            raise StudyError(f"-p {assignment} must have the form NAME=VALUE")
+        name, value = assignment.split("=", 1)
+        if name in parameters:
+            raise StudyError(f"the parameter {name} was given more than once; keep one value")
+        parameters[name] = value
+    return parameters
+
+
 def _show_entry(catalog: Path, study: dict[str, Any]) -> None:
     command = ["gdiv", "run", study["glacier"], "--catalog", str(catalog)]
-    for name in ("profile", "source", "workspace"):
-        command += [f"--{name}", study[name]]
+    command += ["--profile", study["profile"], "--source", study["source"]]
+    command += ["-o", study["workspace"]]
     print(f"\ncatalog entry in {catalog}:\n{read_text(catalog)}")
     print(f"after editing it, run: {shlex.join(command)}\n")
 
