@@ -250,7 +250,8 @@ class GdivAccessor:
             coordinates of the map; ``(longitude, latitude)``; or a list of these. By default all
             ice.
         thickness, thickness_error, depth_factor : optional
-            As for `flux`. With a thickness, a gate has its flux; else the mean speed across it.
+            As for `flux`. With a thickness, a gate has its flux; else the mean speed across it. A
+            line that runs along the flow is no gate, and gets a ``reason`` instead of values.
 
         Returns
         -------
@@ -504,10 +505,10 @@ class GdivAccessor:
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
-        from gdiv.maps.overlays import in_metres_per_year
+        from gdiv.maps.standard_form import standardise_velocity
         from gdiv.maps.stores import north_up, speed
 
-        dataset = north_up(in_metres_per_year(self._dataset))
+        dataset = north_up(standardise_velocity(self._dataset))
         if "v" not in dataset and {"vx", "vy"} <= set(dataset):
             dataset = dataset.assign(v=speed(dataset))
         missing = [name for name in names if name not in dataset]

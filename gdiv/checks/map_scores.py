@@ -16,6 +16,7 @@ from gdiv.base.errors import listed
 from gdiv.catalog import Glacier
 from gdiv.checks.stake_comparison import MIN_OVERLAP, field_around
 from gdiv.checks.surveys import YEAR, has_vectors, surveyed_ends
+from gdiv.maps.standard_form import standardise_velocity
 from gdiv.maps.years import REPEATS_LABEL, without_years
 from gdiv.pixels.arrays import Flow, Image, Mask, Series, along_flow_ratio
 from gdiv.pixels.contrast import local_contrast
@@ -218,8 +219,7 @@ def compare_with_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Mask) -> di
     {'rmse': 5.0, 'along': -0.1, 'valid': 1.0}
     """
     velocity, truth = xr.align(velocity, truth, join="exact")
-    estimate = np.stack([velocity.vx.values, velocity.vy.values])
-    reference = np.stack([truth.vx.values, truth.vy.values])
+    estimate, reference = _read_vectors(velocity), _read_vectors(truth)
     error = np.hypot(*(estimate - reference))
     valid = ice & np.isfinite(error)
     if not valid.any():
@@ -242,10 +242,15 @@ def compare_with_truth(velocity: xr.Dataset, truth: xr.Dataset, ice: Mask) -> di
     return scores
 
 
+def _read_vectors(velocity: xr.Dataset) -> Flow:
+    """Read ``vx`` and ``vy`` as one array (2, H, W) in m/yr."""
+    components = standardise_velocity(velocity[["vx", "vy"]])
+    return np.stack([components.vx.values, components.vy.values])
+
+
 def score_intervals(velocity: xr.Dataset, truth: xr.Dataset, ice: Mask) -> dict[str, float]:
     """Compute ``rmse_low`` and ``rmse_high``, the 95 % interval of the RMSE on ice, in m/yr."""
-    square = (velocity.vx.values - truth.vx.values) ** 2
-    square += (velocity.vy.values - truth.vy.values) ** 2
+    square = ((_read_vectors(velocity) - _read_vectors(truth)) ** 2).sum(0)
     valid = ice & np.isfinite(square)
     if not valid.any():
         return dict.fromkeys(("rmse_low", "rmse_high"), float("nan"))
@@ -313,7 +318,8 @@ def score_on_unseen(
     staying = _average(images[~is_unseen])
     flows = {"zero": np.zeros((2, *ice.shape), np.float32)}
     for name, each in maps.items():
-        flows[name] = np.nan_to_num([each.vx.values, -each.vy.values]) / np.float32(spacing)
+        vx, vy = _read_vectors(each)
+        flows[name] = np.nan_to_num([vx, -vy]) / np.float32(spacing)
 
     # 2. Predict the clearest unseen scenes, and sum the products that a correlation needs.
     shown = np.isfinite(images[:, ice]).sum(1)

@@ -45,8 +45,11 @@ from gdiv.scenes.tables import Table, read_sheet
 
 #: Usual name of the file of stakes.
 STAKES = "stakes.geojson"
-#: Columns that identify a row, unlike those that are measured.
-LABELS = ("name", "year", "start", "end", "date")
+#: Columns that date a row, and all that identify it, unlike those that are measured.
+PERIOD_LABELS = ("year", "start", "end", "date")
+LABELS = ("name", *PERIOD_LABELS)
+#: Note on the rows of a table of points that repeat a name with another date.
+RESURVEYED = "left out as further surveys of one stake; give separate places their own names"
 #: Columns that change places if x points north, as it does for many surveyors.
 PAIRS = (("x", "y"), ("end_x", "end_y"), ("vx", "vy"), ("dx", "dy"))
 #: Systems that are recognised by their numbers: degrees, and the Swiss LV95 and LV03.
@@ -106,7 +109,7 @@ def read_stake_table(
 
 
 def read_stake_points(source: Path | pd.DataFrame, box: Box, map_crs: Any) -> gpd.GeoDataFrame:
-    """Read the first position of each named stake, or of every row if a table has no names."""
+    """Read one point per row, but only the first position of a stake with several dates."""
     name = source.name if isinstance(source, Path) else "the table of points"
     table, points = _open(source, name, box)
     points = _locate(table, box, map_crs) if points is None else points
@@ -114,7 +117,12 @@ def read_stake_points(source: Path | pd.DataFrame, box: Box, map_crs: Any) -> gp
         return gpd.GeoDataFrame(geometry=points.to_numpy(), crs=points.crs)
     stakes = _complete_rows(table, read_cells(table, ["name"], points), ["name"])
     _check_positions(table, stakes, box)
-    return stakes.drop_duplicates("name")[["name", "geometry"]]
+    stakes = stakes[~stakes.assign(point=stakes.geometry.to_wkb()).duplicated(["name", "point"])]
+
+    periods = table.cells.filter(PERIOD_LABELS).loc[stakes.index].astype(str)
+    is_later = (periods != periods.groupby(stakes["name"]).transform("first")).any(axis=1)
+    _warn(stakes[is_later], name, RESURVEYED)
+    return stakes.loc[~is_later, ["name", "geometry"]]
 
 
 def _open(source: Path | pd.DataFrame, name: str, box: Box) -> tuple[Table, gpd.GeoSeries | None]:

@@ -42,6 +42,7 @@ from gdiv.maps.field import ProductError
 from gdiv.maps.flags import HALF, is_doubted
 from gdiv.maps.periods import PART_OF_YEAR
 from gdiv.maps.uncertainty import choose_unit, format_value
+from gdiv.maps.units import in_metres_per_year
 from gdiv.maps.years import annual_velocity, is_stack
 from gdiv.pixels.arrays import Image
 
@@ -75,6 +76,7 @@ def plot_speed_along(profile: xr.Dataset, others: dict[str, Image] | None = None
     matplotlib.figure.Figure
         One graph.
     """
+    profile = in_metres_per_year(profile)
     others = others or {}
     further = 0.17 * -(-len(others) // 2) + 0.17 * bool(others)  # inches, for rows of the legend
     size = GRAPH_SIZE[0], GRAPH_SIZE[1] + further
@@ -110,6 +112,7 @@ def plot_profile_in_time(profile: xr.Dataset) -> Figure:
         span at least twice its median error, so that noise stays pale.
     """
     _require_years(profile)
+    profile = in_metres_per_year(profile)
     years = annual_velocity(profile)
     speed = years.v.values
     change = speed - profile.v.values

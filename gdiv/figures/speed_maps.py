@@ -1,6 +1,7 @@
 """Maps of the speed, its errors and its trend, and rows of small maps on one scale."""
 
 import textwrap
+import warnings
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
@@ -19,7 +20,7 @@ from matplotlib.patches import Patch
 from matplotlib.ticker import MaxNLocator
 
 from gdiv.base.escaping import escape_figure
-from gdiv.checks.stake_files import Where, read_where
+from gdiv.checks.stake_files import RESURVEYED, Where, read_where
 from gdiv.figures.graphs import state_change
 from gdiv.figures.method_names import method_label
 from gdiv.figures.style import (
@@ -59,7 +60,9 @@ from gdiv.figures.style import (
 from gdiv.maps.field import ProductError, find_ice
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, share_flagged
 from gdiv.maps.overlays import CHECK_PLACE, Places
+from gdiv.maps.standard_form import standardise_velocity
 from gdiv.maps.stores import north_up
+from gdiv.maps.units import in_metres_per_year
 from gdiv.pixels.arrays import Image, Mask
 
 #: Longer side of the large map, inches.
@@ -121,7 +124,7 @@ def plot_speed_map(
     matplotlib.figure.Figure
         The figure of the map.
     """
-    velocity = north_up(velocity)
+    velocity = north_up(standardise_velocity(velocity))
     points = None if stakes is None else _read_shown(stakes, "stake", "Point", velocity)
     lines = None if gates is None else _read_shown(gates, "gate", "LineString", velocity)
     ice = find_ice(velocity)
@@ -180,6 +183,7 @@ def plot_velocity(
     matplotlib.figure.Figure
         Three panels, or two without ``count``.
     """
+    velocity = standardise_velocity(velocity)
     speed, error = velocity.v.values, velocity.v_error.values
     limit = largest_value(speed, 98) if max_speed is None else max_speed
     layers = {
@@ -221,7 +225,7 @@ def plot_trend(velocity: xr.Dataset, image: Image | None = None) -> Figure:
     """
     if not has_trend(velocity):
         raise ProductError("the velocity has no trend; solve a stack of three or more summers")
-    velocity = north_up(velocity)
+    velocity = north_up(standardise_velocity(velocity))
     ice = thin_image(find_ice(velocity))
     trend = np.where(ice, thin_image(velocity.v_trend.values), np.nan)
     error = np.where(ice, thin_image(velocity.v_trend_error.values), np.nan)
@@ -268,7 +272,10 @@ def draw_course(axis: Axes, profile: xr.Dataset) -> None:
 
 def _read_shown(source: Where, kind: str, shape: str, velocity: xr.Dataset) -> gpd.GeoSeries:
     """Read the shapes of one type that lie on a map, indexed by their names."""
-    shapes = read_where(source, velocity).set_index("name").geometry.explode()
+    with warnings.catch_warnings():
+        warnings.filterwarnings("ignore", f".*{RESURVEYED}")  # a map shows each stake once
+        features = read_where(source, velocity)
+    shapes = features.set_index("name").geometry.explode()
     left, right, bottom, top = compute_extent(velocity)
     is_on_map = shapes.intersects(shapely.box(left, bottom, right, top))
     shown = shapes[is_on_map & (shapes.geom_type == shape)]
@@ -391,7 +398,7 @@ def plot_maps(
     speeds = {}
     for name, velocity in maps.items():
         step = max(velocity.vx.shape) // SHOWN_SIDE + 1
-        shown = velocity[["vx", "vy"]].thin(step).compute()
+        shown = in_metres_per_year(velocity[["vx", "vy"]].thin(step).compute())
         own = ice.sel(y=shown.y.values, x=shown.x.values).compute()
         speed = own.copy(data=np.hypot(shown.vx.values, shown.vy.values)).where(own)
         speeds[method_label(name)] = speed

@@ -13,6 +13,7 @@ import xarray as xr
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import FixableError
 from gdiv.maps.flags import has_flag, is_doubted
+from gdiv.maps.standard_form import standardise_velocity
 from gdiv.maps.stores import north_up
 from gdiv.maps.years import upgrade, without_years
 from gdiv.pixels.arrays import Image, Mask
@@ -86,7 +87,8 @@ class Field:
     def __init__(self, velocity: xr.Dataset) -> None:
         for axis in set(velocity.vx.dims) - {"y", "x"}:
             raise ProductError(f"the dataset has several maps; choose one, such as isel({axis}=0)")
-        self.dataset = velocity = north_up(require_crs(upgrade(velocity)))
+        velocity = standardise_velocity(require_crs(upgrade(velocity)))
+        self.dataset = velocity = north_up(velocity)
         self.crs = pyproj.CRS.from_user_input(velocity.rio.crs)
         #: Size of a pixel in map units, and the map coordinates of the first pixel.
         self.spacing = _measure_pixels(velocity, self.crs)

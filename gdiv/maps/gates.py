@@ -22,6 +22,7 @@ from gdiv.maps.overlays import (
     read_thickness,
     tabulate_features,
 )
+from gdiv.maps.uncertainty import SIGNIFICANT
 from gdiv.pixels.arrays import Image, Mask
 
 #: Samples per pixel, so that the margin is placed to a quarter of a pixel.
@@ -31,6 +32,8 @@ MIN_COVERED = 0.8
 #: Mean speed of a column over that of its surface, and its error. It is 0.8 without sliding and 1
 #: with sliding alone, and images cannot tell which.
 SLIDING = (0.9, 0.1)
+#: Part of the motion that must cross a line for it to be a gate: that at 30 degrees to the flow.
+MIN_CROSSING = 0.5
 OFF_THE_ICE = "it does not cross the ice"
 GAPS = (
     f"less than {100 * MIN_COVERED:.0f} % of its ice has a velocity and a thickness above zero; "
@@ -58,6 +61,7 @@ class _Crossing(NamedTuple):
     width: float
     speed: float
     spans_ice: bool
+    follows_flow: bool  # the ice moves measurably, but mostly along the line
 
 
 def compute_flux(velocity: xr.Dataset, gates: Places, column: Column) -> pd.DataFrame:
@@ -68,6 +72,7 @@ def compute_flux(velocity: xr.Dataset, gates: Places, column: Column) -> pd.Data
     if not any("flux" in rows[0] for rows in fluxes):
         raise ProductError(f"gate {listed(lines.name)} does not cross the ice; {CHECK_PLACE}")
     table = tabulate_features(fluxes, lines, "no flux for gate")
+    table = table.drop(columns="follows_flow")
     if len(table) == len(lines):  # one period
         table = table.drop(columns="flux_change_error")
     return table.assign(spans_ice=table.spans_ice.eq(True))
@@ -76,7 +81,7 @@ def compute_flux(velocity: xr.Dataset, gates: Places, column: Column) -> pd.Data
 def cross_gates(
     velocity: xr.Dataset, gates: Sequence[shapely.Geometry | None], column: Column
 ) -> Iterator[list[Row]]:
-    """Make the rows of `compute_flux`; each gate has one for each period."""
+    """Make the rows of `compute_flux`, with ``follows_flow``; each gate has one per period."""
     factor, factor_error = SLIDING if column.depth_factor is None else (column.depth_factor, 0)
     if not 0 < factor <= 1:
         raise ProductError(f"depth_factor must be above 0 and at most 1, such as 0.9; got {factor}")
@@ -118,6 +123,7 @@ def _add(crossing: _Crossing, always_unsure: Mask, sliding: float) -> Row:
         "covered": known.mean(),
         "doubted": crossing.doubted.mean(),
         "spans_ice": crossing.spans_ice,
+        "follows_flow": crossing.follows_flow,
         "reason": "" if known.mean() >= MIN_COVERED else GAPS,
     }
 
@@ -156,6 +162,9 @@ def _cross(
     known = np.isfinite(vectors.sum(1) + depths)
     across = _bridge(vectors[:, 0], known) * north - _bridge(vectors[:, 1], known) * east
     depths = _bridge(depths, known)
+    speeds = _bridge(np.hypot(*vectors.T), known)
+    speed_errors = np.nan_to_num(field.sample(field.speed_errors, points))
+    is_moving = speeds @ widths > SIGNIFICANT * speed_errors @ widths
     return _Crossing(
         flux=across * depths,
         errors=_bridge(field.error_along(points, normals), known) * depths,
@@ -166,6 +175,7 @@ def _cross(
         width=widths.sum(),
         speed=across.sum() / widths.sum(),
         spans_ice=not (on_map[0] or on_map[-1] or skips_ice),
+        follows_flow=bool(is_moving and abs(across).sum() < MIN_CROSSING * speeds @ widths),
     )
 
 

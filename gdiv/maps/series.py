@@ -1,5 +1,7 @@
 """The speed or the flux of each year at points, in polygons and through gates, with its trend."""
 
+from collections import Counter
+
 import geopandas as gpd
 import numpy as np
 import pandas as pd
@@ -26,6 +28,10 @@ COLUMNS = [
 ]  # fmt: skip
 #: Pixels that are read around the features: more than half of the longest vector.
 MARGIN = 100
+ALONG_THE_FLOW = (
+    "it runs along the flow, but a line is measured as a gate; draw it across the ice, or pass a "
+    "polygon around it for the speed of its ice"
+)
 
 
 def compute_series(
@@ -85,7 +91,7 @@ def _measure(
     means = average_shapes(years, list(shapes[~is_gate]))
     fluxes = cross_gates(years, list(shapes[is_gate]), column or Column(1.0, 0.0, 1.0))
     return [
-        [_of_gate(row, as_speed=not column) for row in next(fluxes)]
+        _of_line(next(fluxes), as_speed=not column)
         if is_line
         else [_of_area(row) for row in next(means)]
         for is_line in is_gate
@@ -103,6 +109,16 @@ def _of_area(mean: Row) -> Row:
         "doubted": _share_unsure(mean),
         "hidden": mean["hidden"],
     }
+
+
+def _of_line(fluxes: list[Row], as_speed: bool) -> list[Row]:
+    """Make the rows of a line. If it follows the flow, the motion across it is not its speed."""
+    rows = [_of_gate(flux, as_speed) for flux in fluxes]
+    follows_flow = [flux["follows_flow"] for flux in fluxes if not flux["reason"]]
+    if sum(follows_flow) <= HALF * len(follows_flow):
+        return rows
+    unmeasured = dict.fromkeys(("value", "error", "change_error"), np.nan)
+    return [row | unmeasured | {"reason": ALONG_THE_FLOW} for row in rows]
 
 
 def _of_gate(flux: Row, as_speed: bool) -> Row:
@@ -127,8 +143,14 @@ def _share_unsure(row: Row) -> float:
     return float(1 - row["covered"] * (1 - np.nan_to_num(row["doubted"])))
 
 
-def _number_namesakes(names: pd.Series) -> pd.Series:
-    """Tell features of one name apart, such as ``A`` and ``A (2)``."""
-    names = names.astype(str)
-    numbers = names.groupby(names).cumcount() + 1
-    return names.where(numbers == 1, names + " (" + numbers.astype(str) + ")")
+def _number_namesakes(names: pd.Series) -> list[str]:
+    """Make names unique, as ``A`` and ``A (2)``, without taking the name of another feature."""
+    given = set(names.astype(str))
+    numbers: Counter[str] = Counter()
+    unique = []
+    for name in names.astype(str):
+        numbers[name] += 1
+        while numbers[name] > 1 and f"{name} ({numbers[name]})" in given:
+            numbers[name] += 1
+        unique.append(name if numbers[name] == 1 else f"{name} ({numbers[name]})")
+    return unique

@@ -19,6 +19,7 @@ from gdiv.base.installation import __version__
 from gdiv.base.safe_writing import under_ascii_name, write_result
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import with_own_period
+from gdiv.maps.standard_form import require_own_axes
 from gdiv.maps.years import REPEATS_LABEL
 from gdiv.scenes.grid import Variable, require_crs
 
@@ -237,6 +238,7 @@ def _tile_shape(layer: Variable, side: int) -> tuple[int, ...]:
 
 def _as_stored(velocity: xr.Dataset) -> xr.Dataset:
     """Copy a dataset with its own dates, its format and the encodings of CF."""
+    require_own_axes(velocity)
     dated = with_own_period(require_crs(velocity))
     return encode_as_cf(dated.assign_attrs({FORMAT_KEY: FORMAT}))
 

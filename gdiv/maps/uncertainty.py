@@ -157,6 +157,7 @@ def fit_trend(times: Series, values: Any, errors: Any) -> Trend:
 
 def judge_change(periods: pd.DataFrame, unit: str = "m/yr") -> Change:
     """Judge rows with ``year``, ``start``, ``end``, ``value`` and ``change_error``."""
+    periods = periods.sort_values("start")
     known = periods[periods.value.notna() & (periods.change_error > 0)]
     if len(known) < 2:
         lack = "these scenes cannot show a trend, which needs a value in two or more years"

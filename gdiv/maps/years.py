@@ -17,6 +17,7 @@ from xarray.core import indexing
 from gdiv.base.errors import InputError
 from gdiv.maps.periods import PERIODS, own_periods, with_own_period
 from gdiv.maps.uncertainty import CORRELATION_LENGTH, stated_length
+from gdiv.maps.units import in_metres_per_year
 from gdiv.pixels.arrays import Series
 from gdiv.scenes.grid import Variable
 
@@ -55,9 +56,10 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
     xarray.Dataset
         ``vx``, ``vy``, ``v``, their errors, ``count`` and ``flags`` along ``year``, that in which
         the later summer ends, with the mean dates ``start`` and ``end`` of both summers. A year has
-        no value where no pair measured it. Compare years by ``v_change_error``, which leaves out
-        the errors that they share. ``glacier_speed`` and ``glacier_speed_error`` are the mean of
-        all trusted ice that was solved, and its error of change; NaN if the stack states none.
+        no value where no pair measured it. Speeds are converted to m/yr if their ``units`` state
+        another unit. Compare years by ``v_change_error``, which leaves out the errors that they
+        share. ``glacier_speed`` and ``glacier_speed_error`` are the mean of all trusted ice that
+        was solved, and its error of change; NaN if the stack states none.
 
     Raises
     ------
@@ -71,7 +73,7 @@ def annual_velocity(velocity: xr.Dataset) -> xr.Dataset:
     """
     if not is_stack(velocity):
         if own_periods(velocity) is not None and "year" in velocity.coords:
-            return velocity  # the years of a stack already
+            return in_metres_per_year(velocity)  # the years of a stack already
         raise InputError(
             "this velocity has no years; pass the whole result of gdiv.velocity_from_stack"
         )
@@ -202,7 +204,7 @@ def with_glacier_speeds(velocity: xr.Dataset, speeds: Series, errors: Series) ->
 
 def join_years(velocity: xr.Dataset, names: Iterable[str]) -> xr.Dataset:
     """Arrange some maps of a stack as `annual_velocity` does, if all its years have them."""
-    years = each_year(velocity)
+    years = each_year(in_metres_per_year(_without_time_axis(velocity)))
     labels, start, end = (
         np.array([own[name].values for own in years]) for name in ("year", "start", "end")
     )

@@ -5,6 +5,7 @@ north deviates from grid north by a few degrees in UTM, and by any angle on pola
 """
 
 import math
+import re
 import shlex
 import warnings
 from collections.abc import Callable, Iterable, Iterator
@@ -43,6 +44,11 @@ type Box = tuple[float, float, float, float]
 GRID_MAPPING = "spatial_ref"
 #: The same in cubes of ITS_LIVE.
 ITSLIVE_MAPPING = "mapping"
+#: Attribute of a velocity component with the CRS along whose axes it lies. Unlike the grid mapping,
+#: it stays unchanged when another tool resamples the map.
+AXES_CRS = "axes_crs"
+#: Name of such a component, perhaps of one year.
+COMPONENT_NAME = re.compile(r"v[xy](_\d{4})?")
 #: Projections of the polar regions, and the latitudes beyond which they are used.
 ARCTIC, ANTARCTIC = 3413, 3031
 NORTHERN, SOUTHERN = 80.0, -78.0
@@ -252,7 +258,10 @@ def without_cf_notes() -> Iterator[None]:
 
 @without_cf_notes()
 def with_crs(dataset: xr.Dataset, crs: int | str, name: str = GRID_MAPPING) -> xr.Dataset:
-    """Add a CRS as a CF grid mapping; call this last, because arithmetic drops the link to it."""
+    """Add a CRS as a CF grid mapping; call this last, because arithmetic drops the link to it.
+
+    Velocity components that do not state their axes yet get this CRS as `AXES_CRS`.
+    """
     # rioxarray gets no pixels: it would copy them, and keep the copies in reference cycles.
     empty = dataset.isel({dimension: slice(0) for dimension in dataset.dims}).copy(deep=True)
     empty = empty.rio.write_crs(crs, grid_mapping_name=name).rio.write_grid_mapping(name)
@@ -260,8 +269,23 @@ def with_crs(dataset: xr.Dataset, crs: int | str, name: str = GRID_MAPPING) -> x
     georeferenced = dataset.copy().assign_coords({name: empty[name].variable.astype("int32")})
     for key, variable in georeferenced.variables.items():
         variable.attrs, variable.encoding = empty[key].attrs, empty[key].encoding
+        if COMPONENT_NAME.fullmatch(str(key)) and AXES_CRS not in variable.attrs:
+            variable.attrs[AXES_CRS] = _shorten_crs(empty[name].attrs["crs_wkt"])
     georeferenced.attrs, georeferenced.encoding = empty.attrs, empty.encoding
     return georeferenced
+
+
+@lru_cache
+def _shorten_crs(wkt: str) -> str:
+    """Return the code of a CRS, or its definition if it has no code."""
+    return str(rasterio.CRS.from_wkt(wkt).to_string())
+
+
+def find_crs(product: xr.Dataset) -> Any:
+    """Find the CRS of a dataset, even if the link to it is lost; None if it has no CRS."""
+    names = [name for name in (ITSLIVE_MAPPING, GRID_MAPPING) if name in product]
+    stored = [product[name].attrs.get("crs_wkt") for name in names]
+    return next(filter(None, [product.rio.crs, *stored]), None)
 
 
 def require_crs(product: xr.Dataset) -> xr.Dataset:
@@ -270,14 +294,13 @@ def require_crs(product: xr.Dataset) -> xr.Dataset:
     Arithmetic and `xarray.Dataset.where` drop the link, and a store opened without
     ``decode_coords`` has the CRS as a plain variable.
     """
-    names = [name for name in (ITSLIVE_MAPPING, GRID_MAPPING) if name in product]
-    stored = [product[name].attrs.get("crs_wkt") for name in names]
-    crs = next(filter(None, [product.rio.crs, *stored]), None)
+    crs = find_crs(product)
     if crs is None:
         raise ValueError(
             "the product has no CRS; open its store with decode_coords='all', or assign one: "
             "product.rio.write_crs(32632)"
         )
+    names = [name for name in (ITSLIVE_MAPPING, GRID_MAPPING) if name in product]
     return with_crs(product.drop_vars(names), crs, *names[:1])
 
 

@@ -142,6 +142,58 @@ def test_a_place_off_the_ice_keeps_its_rows_and_namesakes_are_numbered(stack):
     assert list(table.value[::3].isna()) == [False, True, True]
 
 
+def test_a_number_never_takes_the_name_of_another_place(stack):
+    shapes = [point(0, y) for y in (0, 200, 250, 280)]
+    places = gpd.GeoDataFrame({"name": ["A", "A", "A (2)", "A"]}, geometry=shapes, crs=32632)
+    table = stack.gdiv.series(places)
+    assert list(table.name[::3]) == ["A", "A (3)", "A (2)", "A (4)"]
+    np.testing.assert_allclose(table.trend[::3], -table.value[1::3] / 5, rtol=0.01)
+
+
+def make_table(offsets, **columns):
+    lon, lat = np.transpose([in_degrees(point(0, y)).coords[0] for y in offsets])
+    return pd.DataFrame({"name": "A", "lon": lon, "lat": lat, **columns})
+
+
+@pytest.mark.parametrize("columns", [{}, {"year": 2021}], ids=["undated", "one date"])
+def test_rows_of_one_name_are_separate_places_unless_they_are_equal(stack, columns):
+    table = stack.gdiv.series(make_table([5, 255, 5], **columns))
+    assert list(table.name[::3]) == ["A", "A (2)"]
+    assert list(table.value[1::3]) == pytest.approx([50, 23.9], abs=0.1)
+
+
+def test_a_stake_with_several_surveys_is_one_place_and_the_other_rows_are_named(stack):
+    with pytest.warns(UserWarning, match=r"further surveys of one stake.*A \(row 2\)"):
+        table = stack.gdiv.series(make_table([5, 255], date=["2020-09-01", "2021-09-01"]))
+    assert list(table.value) == pytest.approx([60, 50, 40], abs=0.1)
+
+
+@pytest.mark.parametrize("thickness", [None, 100])
+@pytest.mark.parametrize(
+    "corners",
+    [[(-500, 0), (500, 0)], [(500, 150), (-500, -150)], [(-500, 0), (0, 150), (500, 0)]],
+    ids=["straight", "oblique and upstream", "bent"],
+)
+def test_a_line_along_the_flow_has_a_reason_and_no_verdict(stack, corners, thickness):
+    with pytest.warns(UserWarning, match="no value for 1: it runs along the flow"):
+        table = stack.gdiv.series([line(*corners), GATE], thickness=thickness)
+    flowline, gate = table[:3], table[3:]
+    assert flowline[["value", "error", "trend", "unseen"]].isna().all(axis=None)
+    assert gate.significant.all() and (gate.reason == "").all()
+
+
+def test_an_oblique_gate_and_a_line_on_still_ice_have_the_speed_across_them(stack):
+    diagonal = stack.gdiv.series(line((-450, -450), (450, 450)))
+    assert list(diagonal.value) == pytest.approx(np.array([48, 40, 32]) / np.sqrt(2), rel=0.01)
+    still = with_years(make_channel(), dict.fromkeys(STEADY, 0.02))
+    assert list(still.gdiv.series(line((-500, 0), (500, 0))).value) == [0, 0, 0]
+
+
+def test_years_in_falling_order_give_the_same_change(stack):
+    falling = gdiv.annual_velocity(stack).sortby("year", ascending=False)
+    assert falling.gdiv.series().change[0] == stack.gdiv.series().change[0]
+
+
 @pytest.mark.parametrize(
     ("where", "options", "message"),
     [
