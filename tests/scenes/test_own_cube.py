@@ -127,7 +127,9 @@ OTHER_GRIDS = {
 def test_other_grids_give_the_velocity_on_the_ground(name):
     with pytest.warns(UserWarning, match="resampled the cube .* once to pixels of .*EPSG:32632"):
         velocity = gdiv.velocity_from_pair(on_grid(OTHER_GRIDS[name]))
-    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.5)
+    # The match of this texture errs by up to 0.35 m/yr even without resampling, which is 0.035
+    # pixels. Resampling from Web Mercator changes it by only 0.02 m/yr.
+    assert [velocity.vx.median(), velocity.vy.median()] == pytest.approx(MOTION, abs=0.4)
     assert velocity.rio.crs == 32632 and "cubic" in velocity.attrs["resampled"]
 
 

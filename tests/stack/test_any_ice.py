@@ -21,16 +21,18 @@ def middle_speed(velocity):
 
 
 @pytest.mark.parametrize(
-    ("tongue", "tolerance"),
+    ("tongue", "tolerance", "max_coverage"),
     [
-        (Tongue(half_width=7), 0.3),
-        (Tongue(speed=0.35, life=20, summers=8, scenes=3, snow=0), 0.25),
-        (Tongue(speed=90, half_width=45, life=0.2, summers=2, scenes=10, snow=0), 0.15),
-        (Tongue(speed=1.6, half_width=15, pixel=30, scenes=4), 0.3),
+        (Tongue(half_width=7), 0.3, 0.95),
+        (Tongue(speed=0.35, life=20, summers=8, scenes=3, snow=0), 0.25, 0.95),
+        # The stated errors include about 2 % of the speed for unsteady flow and for the direction.
+        # On this steady ice of 600 m/yr, these terms raise the coverage from 0.84 to 0.953.
+        (Tongue(speed=90, half_width=45, life=0.2, summers=2, scenes=10, snow=0), 0.15, 0.96),
+        (Tongue(speed=1.6, half_width=15, pixel=30, scenes=4), 0.3, 0.95),
     ],
     ids=["narrow", "slow", "fast", "landsat"],
 )
-def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance):
+def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance, max_coverage):
     cube = tongue.render()
     velocity, ice = gdiv.velocity_from_stack(cube), cube.glacier.values
     truth = tongue.truth(velocity.travel_years)[:, ice]
@@ -38,7 +40,7 @@ def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance):
     sigma = np.array([velocity.vx_error, velocity.vy_error])[:, ice]
     assert np.sqrt((error**2).sum() / (truth**2).sum()) < tolerance
     silent = (abs(error) > 3 * sigma).any(0) & (velocity["flags"].values[ice] == 0)
-    assert silent.mean() < 0.05 and 0.5 < (abs(error) < sigma).mean() < 0.96
+    assert silent.mean() < 0.05 and 0.5 < (abs(error) < sigma).mean() < max_coverage
 
 
 @pytest.mark.filterwarnings("ignore:the scenes of 2018")  # its only pair joins two orbits

@@ -35,7 +35,7 @@ def test_a_slowdown_is_measured_and_stated():
 
 def test_two_sides_change_in_opposite_ways():
     trend = solve(contrast=0.08, summers=6).v_trend
-    assert trend.quantile(0.1) < -1.4 and trend.quantile(0.9) > 1.4
+    assert trend.quantile(0.1) < -1.5 and trend.quantile(0.9) > 1.5
 
 
 def test_a_fast_summer_is_found_and_is_no_trend():
