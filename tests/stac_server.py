@@ -50,7 +50,7 @@ class StacServer:
         self.broken: dict = {}
         self.spares_headers = False
         self.searches = self.bytes = self.refused = self.tokens = self.expired = 0
-        self.requested: list[str] = []
+        self.requested: list[str] = []  # files whose content was asked for
         self.headers: list = []
         self.buckets: list[str] = []  # names under which the files are also served, as by S3
         if items is None:
@@ -221,7 +221,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def file(self, name, query):
         server = self.server_of
-        server.requested.append(name)
+        if self.command == "GET":
+            server.requested.append(name)
         server.headers.append({key.lower(): value for key, value in self.headers.items()})
         if server.signed and not fresh(query, server.expired):
             server.refused += 1
@@ -234,6 +235,7 @@ class Handler(BaseHTTPRequestHandler):
         if fault == "page":
             return self.send(200, b"<html>Please log in</html>", {"Content-Type": "text/html"})
         data, headers, status = path.read_bytes(), {"Accept-Ranges": "bytes"}, 200
+        headers["ETag"] = f'"{path.stat().st_mtime_ns}"'
         if wanted := re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", "")):
             start, end = int(wanted[1]), min(int(wanted[2] or len(data)), len(data) - 1)
             headers["Content-Range"] = f"bytes {start}-{end}/{len(data)}"

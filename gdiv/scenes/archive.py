@@ -27,7 +27,7 @@ from gdiv.base.errors import (
 from gdiv.catalog import Glacier, Source, load_catalog
 from gdiv.scenes import downloads
 from gdiv.scenes.grid import box_polygon, grid_crs, metric_grid
-from gdiv.scenes.rasters import is_remote, list_layers
+from gdiv.scenes.rasters import is_remote, list_layers, stored_file
 from gdiv.scenes.sources import make_links_absolute, read_collection
 from gdiv.scenes.stac_items import (
     FILLED,
@@ -197,9 +197,14 @@ def _search_service(
 
 def _read_pages(search: "ItemSearch", glacier: Glacier) -> dict[str, Item]:
     items: dict[str, Item] = {}
+    returned: set[tuple[str, str]] = set()  # an identifier is unique only within its collection
+    matched = None
     is_stalled = False
     for page in search.pages_as_dicts():
-        found = {read_id(each): each for each in page["features"] if isinstance(each, dict)}
+        features = [each for each in page["features"] if isinstance(each, dict)]
+        returned |= {(str(each.get("collection")), read_id(each)) for each in features}
+        matched = matched or _read_count(page)
+        found = {read_id(each): each for each in features}
         is_new = bool(found.keys() - items.keys())
         # Some services repeat the last scenes on a page of their own, or link a page to itself.
         if is_stalled and not is_new:
@@ -207,7 +212,27 @@ def _read_pages(search: "ItemSearch", glacier: Glacier) -> dict[str, Item]:
         is_stalled = not is_new
         items = found | items
         check_limit("scenes", len(items), f"the search over {glacier.label}")
+    if not items:  # the client passes no empty page on, so its count needs a request of its own
+        with warnings.catch_warnings(action="ignore", category=UserWarning):  # if there is none
+            matched = search.matched()
+    _require_all_matches(search, len(returned), matched)
     return items
+
+
+def _read_count(page: dict[str, Any]) -> Any:
+    """Read the number of items that match a search, which a service need not state."""
+    return page.get("numberMatched") or dictionary(page.get("context")).get("matched")
+
+
+def _require_all_matches(search: "ItemSearch", returned: int, matched: Any) -> None:
+    """Refuse a search that has ended early, unless the user's own ``max_items`` has ended it."""
+    if not str(matched).isdecimal() or returned >= int(matched):
+        return
+    if not search._max_items:  # pystac-client has no public name for it
+        raise UnreachableError(
+            f"{redacted(search.url)} returned only {returned} of the {matched} scenes that match "
+            "the search; repeat the command, or choose a shorter --season or another --source"
+        )
 
 
 def _fill_season(
@@ -248,13 +273,22 @@ def _prepare(item: Item, source: Source) -> Item:
             item["assets"][name]["href"] = link
     if source.kind == "file":
         make_links_absolute(item, Path(str(source.path)).parent)
-    # A faulty item stays as it is, and is dropped later with a reason.
+    return _with_position_of_file(_migrate(item), source)
+
+
+def _migrate(item: Item) -> Item:
+    """Bring an item into the current version of STAC; a faulty one is dropped later."""
     with suppress(Exception), warnings.catch_warnings(action="ignore"):
         current = pystac.Item.from_dict(item).to_dict(
             include_self_link=False, transform_hrefs=False
         )
+        for name, asset in current["assets"].items():
+            link = item["assets"][name]["href"]
+            # pystac takes a backslash for a separator, but outside Windows it may be in a name.
+            if "\\" in link and stored_file(Path(link)).is_file():
+                asset["href"] = Path(link).as_posix()
         item = {"bbox": item.get("bbox")} | current  # pystac drops the box without a geometry
-    return _with_position_of_file(item, source)
+    return item
 
 
 def _with_position_of_file(item: Item, source: Source) -> Item:

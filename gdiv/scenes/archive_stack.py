@@ -39,7 +39,7 @@ from gdiv.scenes.fetch import Lattice, estimate_bytes, list_missing, read_square
 from gdiv.scenes.load import File, require_consent
 from gdiv.scenes.rasters import DamageError, is_remote
 from gdiv.scenes.sensors import FURTHER_BANDS, parse_baseline
-from gdiv.scenes.stac_items import Item, is_synthetic, list_files, read_id
+from gdiv.scenes.stac_items import PRIVATE, Item, is_synthetic, list_files, read_id
 
 #: The tiles of one scene, by band.
 Bands = dict[str, list[File]]
@@ -275,6 +275,10 @@ class ArchiveStack:
         """
         self.count_scenes(max_scenes)
         require_consent(self.files.bucket)
+        private = self.table.id[self.table.reason.str.startswith(PRIVATE)]
+        if len(private):
+            message = f"left out, because their files are not public: {listed(private)}"
+            warnings.warn(message, stacklevel=2)
         if self.is_classified:
             self._drop(find_cloudiest(self.used, max_scenes))
             self._measure_each(lambda files: self._measure_classes(files, ground), "clouds")
@@ -325,6 +329,7 @@ class ArchiveStack:
         # 2. Only then are the further bands worth their download.
         for band in bands[1:]:
             for file in files[band]:
+                lattice.check_version(file)
                 for square in list_missing(file, lattice, lattice.squares):
                     read_square(file, lattice, square)
 

@@ -39,6 +39,7 @@ from gdiv.scenes.load import (
     sign_link,
 )
 from gdiv.scenes.rasters import DamageError, gdal_options, is_remote, open_raster
+from gdiv.scenes.remote_versions import read_version, renew_version
 from gdiv.scenes.sensors import CLASSES
 
 #: Row and column of a square, counted from the corner of the scenes.
@@ -102,6 +103,14 @@ class Lattice:
             for square in product(rows, columns)
             if wanted is None or wanted[self.window(square, RIM)].any()
         ]
+        self._checked: set[str] = set()
+
+    def check_version(self, file: File) -> None:
+        """Find out whether a file has been replaced; once for each cube, not for each square."""
+        with SerializableLock(f"{file['link']} version"):
+            if file["link"] not in self._checked:
+                renew_version(file)
+                self._checked.add(file["link"])
 
     def locate(self, square: Square) -> tuple[int, int]:
         """Find the row and the column of the grid at which a square begins, perhaps before it."""
@@ -168,6 +177,7 @@ def read_square(file: File, lattice: Lattice, square: Square) -> Image:
     if not is_remote(file["link"]):
         return read_now(file, lattice.grid[window])
 
+    lattice.check_version(file)
     # The tasks of neighbouring squares wait for each other, so that each is fetched only once.
     with SerializableLock(f"{file['link']} {_batch_of(square)}"):
         (path,) = _cached_paths(file, lattice, [square])
@@ -209,8 +219,10 @@ def _fetch_batch(file: File, lattice: Lattice, square: Square) -> Image:
 def _cached_paths(file: File, lattice: Lattice, squares: Sequence[Square]) -> list[Path]:
     """Name squares in the cache of this machine, which may be a worker of a cluster."""
     grid = lattice.grid
-    content = [str(file[key]) for key in ("link", "version", "number", "band", "nodata")]
-    identity = repr([*content, str(grid.crs), float(grid.affine.a)])
+    content = [str(file[key]) for key in ("number", "band", "nodata")]
+    identity = repr(
+        [file["link"], read_version(file), *content, str(grid.crs), float(grid.affine.a)]
+    )
     stem = cache_folder(FOLDER) / hash_parts(identity)[:32]
     corners = [grid.affine @ (left, top) for top, left in map(lattice.locate, squares)]
     return [Path(f"{stem}_{east:.2f}_{north:.2f}.npz") for east, north in corners]

@@ -173,8 +173,6 @@ def _name_fate(path: Path, folder: Path) -> str:
         return OWN_FILE
     if suffix in ARCHIVES + OTHER_ARCHIVES:
         return "left out until you unpack it; gdiv reads zip and tar archives, but not nested ones"
-    if suffix in (".nc", ".nc4") and stored_file(path) != path:
-        return "left out until you unpack it; netCDF cannot be read in an archive"
     if suffix in CONTAINERS:
         return (
             "left out: this format is not read in a folder; open its bands with xarray, join the "

@@ -309,10 +309,15 @@ def describe_access(link: str, bucket: Bucket | None) -> str:
     return f"its bucket needs S3 keys of {host}: set {KEYS}"
 
 
+def lacks_consent(bucket: Bucket | None) -> bool:
+    """Check whether a bucket bills its reader, and the user has not agreed to that."""
+    is_billed = bucket is not None and bucket.access == "requester-pays"
+    return is_billed and not get_gdal_config("AWS_REQUEST_PAYER")
+
+
 def require_consent(buckets: Iterable[Bucket | None]) -> None:
     """Raise a SceneError if a bucket bills its reader, unless the user has agreed to that."""
-    is_billed = any(bucket and bucket.access == "requester-pays" for bucket in buckets)
-    if is_billed and not get_gdal_config("AWS_REQUEST_PAYER"):
+    if any(map(lacks_consent, buckets)):
         raise SceneError(f"the scenes were not read, since {BILLED}; or choose another --source")
 
 
@@ -356,7 +361,7 @@ def request_numbers(file: File, grid: GeoBox, chunks: Sequence[tuple[int, int]])
             except (OSError, RuntimeError, InputError) as error:
                 causes = list_causes(error)
 
-            _forget(link)
+            forget_file(link)
             reason, words = short_message(causes[-1]), " ".join(map(str, causes))
             if MISSING.search(words):
                 raise DamageError(f"{file['id']} could not be read ({reason})")
@@ -423,8 +428,8 @@ def _probe(url: str) -> str:
     return "the response is a web page" if is_page else ""
 
 
-def _forget(link: str) -> None:
-    """Make GDAL drop its copy of a file, which may hold a cut response, by closing the file."""
+def forget_file(link: str) -> None:
+    """Make GDAL drop its copy of a file, which may be cut or outdated, by closing the file."""
     once = {"GDAL_HTTP_MAX_RETRY": "0", "GDAL_HTTP_TIMEOUT": "5"}
     with suppress(OSError), rasterio.Env(CPL_VSIL_CURL_NON_CACHED="/vsi", **once):
         rasterio.open(gdal_name(link), driver="GTiff").close()

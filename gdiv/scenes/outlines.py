@@ -15,8 +15,9 @@ import pandas as pd
 import shapely
 from odc.geo.geobox import GeoBox
 
-from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit, redacted
+from gdiv.base.errors import LIMITS, InputError, LimitError, check_limit, redacted, short_message
 from gdiv.base.files import expand_home
+from gdiv.base.installation import environment
 from gdiv.catalog import Glacier, Services, built_in_catalog, load_catalog
 from gdiv.scenes.downloads import fetch_file, refuse_password
 from gdiv.scenes.grid import box_polygon, grid_crs
@@ -47,6 +48,11 @@ REACH = 10_000
 #: ground around a traced outline grows faster than the number of its vertices.
 DENSE = 50_000
 TOLERANCE = 0.02
+#: Size of one feature of GeoJSON by GDAL's own estimate. Its default of 200 MB refuses features
+#: with far fewer vertices than gdiv allows.
+MAX_FEATURE_MEGABYTES = 1000
+#: Beginning of a position in GeoJSON.
+VERTEX = re.compile(r"\[\s*[-\d]")
 #: Types of shapes that may contain an area.
 POLYGONS = ("Polygon", "MultiPolygon", "GeometryCollection")
 #: Columns of the identifier in the Randolph Glacier Inventory, versions 5 to 7, in lower case.
@@ -245,6 +251,8 @@ def read_shapes(
         )
     except (InputError, LimitError) as error:
         raise InputError(f"{kind} {error}") from None
+    except MemoryError:
+        raise
     except Exception as error:  # each driver raises its own errors
         if re.search("Must pass either crs|naive geometries", str(error)):
             raise without_crs from None
@@ -262,6 +270,7 @@ def read_shapes(
     return select_layers(shapes.reset_index(drop=True), kind, name)
 
 
+@environment(OGR_GEOJSON_MAX_OBJ_SIZE=str(MAX_FEATURE_MEGABYTES))
 def read_vector(
     path: str | Path, *, types: Sequence[str] = POLYGONS, **options: Any
 ) -> gpd.GeoDataFrame:
@@ -302,11 +311,13 @@ def _read_geojson(file: Path, **options: Any) -> gpd.GeoDataFrame:
     except UnicodeDecodeError:
         text = content.decode("cp1252", errors="replace")
     # GDAL needs a kilobyte for each vertex of a feature, so they are counted first.
-    check_limit("vertices", text.count("[") // max(text.count('"Feature"'), 1), str(file))
+    largest = max(text.split('"Feature"'), key=lambda feature: feature.count("["))
+    check_limit("vertices", sum(1 for _ in VERTEX.finditer(largest)), str(file))
     try:
         return gpd.read_file(io.BytesIO(text.encode()), **options)
-    except Exception:  # its message names a file in memory
-        raise InputError(f"{file} is not a valid GeoJSON; export it again") from None
+    except (RuntimeError, ValueError) as error:
+        reason = short_message(error)  # without the name of the file in memory
+        raise InputError(f"{file} is not a valid GeoJSON ({reason}); export it again") from None
 
 
 def _within_zip(path: Path) -> list[str]:

@@ -28,11 +28,15 @@ from gdiv.scenes.axes import find_time, parse_times, place
 from gdiv.scenes.dates import date_in_name
 from gdiv.scenes.grid import choose_projection, make_grid
 from gdiv.scenes.sensors import find_scaling, orbit_in_tags
+from gdiv.scenes.unpacking import unpack_member
+
+#: Endings of netCDF.
+NETCDF = (".nc", ".nc4")
 
 #: Drivers by the ending of a file. Others, such as VRT, make GDAL read any file that they name.
 DRIVERS = {
     **{ending: ["GTiff", "JP2OpenJPEG"] for ending in (".tif", ".tiff", ".jp2")},
-    **{ending: ["netCDF"] for ending in (".nc", ".nc4")},
+    **{ending: ["netCDF"] for ending in NETCDF},
     **{ending: ["JPEG"] for ending in (".jpg", ".jpeg")},
     ".png": ["PNG"],
     ".img": ["HFA", "ENVI"],
@@ -127,11 +131,29 @@ def stored_file(path: Path) -> Path:
     return next(filter(os.path.isfile, (path, *path.parents)), path)
 
 
+def find_netcdf(link: str) -> Path | None:
+    """Find the netCDF file that a local link names or leads into; it may lie in an archive."""
+    if is_remote(link):
+        return None
+    path = Path(link)
+    stored = stored_file(path)
+    parts = (each for each in (path, *path.parents) if each.is_relative_to(stored))
+    return next((each for each in parts if each.suffix.lower() in NETCDF), None)
+
+
+def _as_real_file(path: Path) -> Path:
+    """Return the path itself, or an unpacked copy if it lies in an archive."""
+    stored = stored_file(path)
+    return path if stored == path else unpack_member(stored, path.relative_to(stored).as_posix())
+
+
 def gdal_name(link: str) -> str:
     """Translate a link into GDAL's name of the raster."""
     if is_remote(link):
         return f"/vsis3/{link[5:]}" if link.startswith("s3://") else f"/vsicurl/{link}"
     path = Path(link).absolute()
+    if netcdf := find_netcdf(str(path)):
+        path = _as_real_file(netcdf) / path.relative_to(netcdf)
     file = stored_file(path)
     if file == path:  # or it is GDAL's name already, such as /vsizip/a.zip/b.tif
         return str(path) if os.path.exists(path) else link  # noqa: PTH110  (it may be too long)
@@ -181,7 +203,7 @@ def open_with(drivers: list[str] | None, link: str) -> DatasetReader:
 
 def _endings(link: str) -> set[str]:
     """Endings of a local file, and of the archive or netCDF file that contains it."""
-    files = [] if is_remote(link) else [Path(link), stored_file(Path(link))]
+    files = [] if is_remote(link) else [Path(link), find_netcdf(link) or stored_file(Path(link))]
     return {file.suffix.lower() for file in files}
 
 
@@ -197,10 +219,9 @@ def reporting_damage(name: str) -> Iterator[None]:
 
 def list_layers(link: str, name: str, any_format: bool = False) -> list[Layer]:
     """Describe the bands of a file, which messages call `name`, or raise an InputError."""
-    stored = stored_file(Path(link))
     with reporting_damage(name):
-        if stored.suffix.lower() in (".nc", ".nc4") and not is_remote(link):
-            layers = _list_variables(stored, name)
+        if netcdf := find_netcdf(link):
+            layers = _list_variables(netcdf, name)
             # A link such as cube.nc/B08 names one variable.
             return [layer for layer in layers if Path(layer.link) == Path(link)] or layers
         with open_raster(link, any_format) as file:
@@ -271,7 +292,7 @@ def _read_band_times(texts: list[str]) -> Sequence[pd.Timestamp | None]:
 
 def _list_variables(path: Path, name: str) -> list[Layer]:
     """Describe a netCDF file as xarray reads it; GDAL would guess its axes from their order."""
-    with xr.open_dataset(path, engine="netcdf4", mask_and_scale=False) as dataset:
+    with xr.open_dataset(_as_real_file(path), engine="netcdf4", mask_and_scale=False) as dataset:
         units = {str(each.attrs.get("units")) for each in dataset.variables.values()}
         _require_scene({str(key).lower() for key in (*dataset.attrs, *dataset.variables)} | units)
         images = [key for key, each in dataset.items() if each.ndim >= 2 and each.size > 4]

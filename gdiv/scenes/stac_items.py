@@ -27,8 +27,8 @@ from pydantic import AliasChoices, BaseModel, Field, FiniteFloat, StrictBool, Va
 from gdiv.base.errors import InputError, redacted
 from gdiv.catalog import LOOPBACK, Glacier, Source
 from gdiv.scenes.grid import Box, box_polygon, utm_half
-from gdiv.scenes.load import find_bucket
-from gdiv.scenes.rasters import DamageError, Layer, is_remote, list_layers, stored_file
+from gdiv.scenes.load import BILLED, find_bucket, lacks_consent
+from gdiv.scenes.rasters import DamageError, Layer, find_netcdf, is_remote, list_layers
 from gdiv.scenes.sensors import OFFSET, OFFSET_BASELINE, orbit_in_name, parse_baseline
 
 Item = dict[str, Any]
@@ -45,6 +45,9 @@ NOTICE = "Synthetic data: rendered by gdiv, not satellite imagery."
 
 #: Attributes that mark datasets and products of synthetic scenes.
 MARKS = {"synthetic": "true", "description": NOTICE}
+
+#: Beginning of the reason for an item that needs credentials, unlike the others of its source.
+PRIVATE = "unlike other scenes, it has files in the bucket"
 
 #: Shape of a file whose item states only where it begins.
 UNKNOWN_SHAPE = (2**15, 2**15)
@@ -247,7 +250,26 @@ def describe_items(
         names.add(scene["id"])
         scenes.append(scene | {"reason": reason})
         files += [] if reason else own
-    return pd.DataFrame(scenes), pd.DataFrame(files, columns=FILE_COLUMNS)
+    return _drop_private(pd.DataFrame(scenes), pd.DataFrame(files, columns=FILE_COLUMNS))
+
+
+def _drop_private(scenes: pd.DataFrame, files: pd.DataFrame) -> tuple[pd.DataFrame, pd.DataFrame]:
+    """Drop the items with a file in a bucket to which gdiv has no access, unless all have one.
+
+    Earth Search has single items that link to ESA's originals instead of its own public copies. If
+    all items do so, reading them states which credentials the source needs.
+    """
+    reasons = {}
+    for name, link, bucket in zip(files.id, files.link, files.bucket, strict=True):
+        if link.startswith("s3://") and (bucket is None or lacks_consent(bucket)):
+            remedy = BILLED if bucket else "to read it, describe it under buckets in your catalog"
+            reasons[name] = f"{PRIVATE} s3://{urlsplit(link).netloc}; {remedy}"
+    is_private = files.id.isin(reasons)
+    if is_private.all():
+        return scenes, files
+    is_dropped = scenes.id.isin(reasons) & (scenes.reason == "")
+    scenes = scenes.assign(reason=scenes.reason.mask(is_dropped, scenes.id.map(reasons)))
+    return scenes, files[~is_private].reset_index(drop=True)
 
 
 def list_files(items: Sequence[Item], source: Source) -> pd.DataFrame:
@@ -363,6 +385,7 @@ def _describe_files(
         link, number = asset["href"], int(asset.get("gdiv:band", 1))
         scale, offset = read_scaling(asset) if asset.get(OWN_SCALE) else (None, None)
         nodata = float(asset.get("gdiv:nodata") or source.nodata or np.nan)
+        version = asset.get("file:checksum") or item["properties"].get("updated")
         file = {
             "id": read_id(item),
             "time": scene["date"],
@@ -375,8 +398,7 @@ def _describe_files(
             "offset": scene["stated_offset"] if offset is None else offset,
             "is_signed": source.signing != "none",
             "bucket": find_bucket(link),
-            # Archives give a new link, or at least a new time, to a scene that they change.
-            "version": str(asset.get("file:checksum") or item["properties"].get("updated")),
+            "version": str(version) if version else None,
             "fault": "",
         }
         if not is_remote(link):
@@ -387,10 +409,8 @@ def _describe_files(
 
 def _locate_band(link: str, number: int, read_header: ReadHeader) -> dict[str, Any]:
     """Find a band in a local file; items may lack its position, or state that before a crop."""
-    stored = stored_file(Path(link))
-    is_variable = stored.suffix.lower() in (".nc", ".nc4")
     try:
-        layers = read_header(str(stored) if is_variable else link, "its file")
+        layers = read_header(str(find_netcdf(link) or link), "its file")
     except DamageError as error:
         return {"fault": f"could not be read ({error})"}
     except InputError as error:

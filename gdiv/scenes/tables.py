@@ -105,7 +105,10 @@ def _frame_rows(frame: pd.DataFrame) -> Iterator[Sequence[Any]]:
 def _split_file(path: Path) -> tuple[dict[str, Iterator[NumberedRow]], bool]:
     """Rows of each worksheet, or of a text for each separator; and whether the file is text."""
     if path.stat().st_size > MAX_BYTES:
-        raise ValueError(f"it is larger than {MAX_BYTES // 10**6} MB")
+        raise InputError(
+            f"{path.name} is larger than {MAX_BYTES // 10**6} MB; keep only the rows and columns "
+            "that you need"
+        )
     if not path.is_file():  # reading a pipe would block forever
         raise ValueError("it is not a regular file")
     content = path.read_bytes()

@@ -173,6 +173,35 @@ def test_level_1c_is_read_only_once_the_user_has_agreed_to_pay(
     assert (table.verdict == "use").sum() >= 4 and list_offers(server) == {"requester"}
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("bucket", "assets", "is_repeated"),
+    [
+        ("sentinel-s2-l2a", ["nir", "scl"], False),
+        ("sentinel-s2-l2a", ["nir", "scl"], True),
+        ("sentinel-s2-l2a", ["scl"], False),
+        ("sentinel-s2-l1c", ["nir"], False),  # it bills its reader
+    ],
+)
+def test_an_item_without_public_files_costs_only_its_scene(
+    bucket, assets, is_repeated, twin_folder, twin, glacier
+):
+    usable = set(twin["table"].query("verdict == 'use' and season_year < 2022").id)
+    with StacServer(twin_folder) as server:
+        sound = next(item for item in server.items if item["id"] == max(usable))
+        private = copy.deepcopy(sound) | {"id": f"{sound['id']}_1"}
+        for name in assets:
+            private["assets"][name]["href"] = f"s3://{bucket}/tiles/{name}.jp2"
+        server.items.append(private)
+        if not is_repeated:
+            server.items.remove(sound)
+            usable.remove(sound["id"])
+        with pytest.warns(UserWarning, match=f"not public: {private['id']}$"):
+            _, _, table = judge_from(server, glacier, twin, years=(2020, 2021))
+    assert set(table.id[table.verdict == "use"]) == usable
+    assert f"s3://{bucket}" in table.set_index("id").reason[private["id"]]
+
+
 def as_copernicus(item, source, target):
     """Convert an item to the form of Copernicus Data Space, and its files to JPEG 2000."""
     item = copy.deepcopy(item)

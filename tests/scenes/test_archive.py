@@ -1,6 +1,8 @@
 """Search scenes in files, and in a STAC service with faults on demand."""
 
 import json
+import shutil
+import sys
 from types import SimpleNamespace
 
 import pystac
@@ -8,7 +10,7 @@ import pytest
 from local_archive import judge, make_source
 from places import file_source
 from small_world import write_scenes
-from stac_server import StacServer
+from stac_server import StacServer, matches
 from tiles import invent_item
 
 from gdiv import find_items, open_archive, open_glacier
@@ -19,6 +21,11 @@ from gdiv.scenes.choose import grid_of_items
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
 YEARS = [2020, 2021, 2022]
+#: The two forms in which a page states how many items match.
+COUNTS = {
+    "numberMatched": lambda count: {"numberMatched": count},
+    "context": lambda count: {"context": {"matched": count}},
+}
 
 
 @pytest.fixture
@@ -63,6 +70,37 @@ def test_a_last_page_of_repeated_scenes_is_accepted(glacier, monkeypatch):
     monkeypatch.setattr(archive, "open_service", lambda _: client)
     source = load_catalog().sources["earth-search"]
     assert [found["id"] for found in find_items(source, glacier, [2021])] == ["a", "b"]
+
+
+def state_count(server, count, most=None):
+    """Let each page state a count, and end after `most` items without a link to the next page."""
+    search = server.search
+
+    def reply(query):
+        page = search(query)
+        matched = sum(matches(item, query) for item in server.items)
+        cut = {} if most is None else {"features": page["features"][:most], "links": []}
+        return page | cut | COUNTS[count](matched)
+
+    server.search = reply
+
+
+@pytest.mark.parametrize("count", COUNTS)
+@pytest.mark.parametrize("most", [0, 2])
+def test_a_search_that_ends_early_is_refused_with_both_counts(count, most, server, glacier):
+    whole = len(find_items(make_source(server), glacier, [2021]))
+    state_count(server, count, most)
+    with pytest.raises(UnreachableError, match=f"only {most} of the {whole} scenes"):
+        find_items(make_source(server), glacier, [2021])
+
+
+def test_a_stated_count_allows_several_pages_and_a_limit_of_the_user(server, glacier, twin):
+    state_count(server, "numberMatched")
+    source = make_source(server)
+    assert list_ids(find_items(source, glacier, YEARS)) == list_ids(twin["items"])
+    query = {"collections": [source.collection], "bbox": glacier.bbox, "datetime": "2021"}
+    search = open_archive(source).search(**query, max_items=2)
+    assert len(find_items(source, glacier, [2021], {2021: search})) == 2
 
 
 def fill_2022(server, left):
@@ -134,6 +172,17 @@ def test_relative_links_of_a_static_catalog_are_resolved(glacier, twin, tmp_path
     items = find_items(file_source(path), glacier, [2020, 2021, 2022])
     links = {item["id"]: item["assets"]["scl"]["href"] for item in items}
     assert links == {item["id"]: item["assets"]["scl"]["href"] for item in twin["items"]}
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(sys.platform == "win32", reason="a backslash is a separator on Windows")
+def test_a_backslash_may_be_part_of_a_folder_name(
+    glacier, twin, twin_folder, tmp_path, monkeypatch
+):
+    monkeypatch.delenv("GDIV_TRUST_LINKS")
+    source = file_source(shutil.copytree(twin_folder, tmp_path / "field\\2021") / "items.json")
+    table = judge(find_items(source, glacier, YEARS), source, glacier, twin)
+    assert table.reason.tolist() == twin["table"].reason.tolist()
 
 
 def test_scenes_are_found_over_a_box_across_180_degrees(glacier, tmp_path):

@@ -50,6 +50,40 @@ def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
     assert np.array_equal(longer.reflectance[2:], first)
 
 
+def write_uniform_noise(server, level):
+    """Write the scenes of 2020 with some mean reflectance, always under the same names."""
+    noise = level + 0.1 * np.random.default_rng(0).random((256, 256)) - 0.05
+    days = pd.to_datetime(DRY[:2])
+    return [write_scene(server.folder, ZONGO, day, noise, 0 * noise + 11) for day in days]
+
+
+@pytest.mark.parametrize("fetches", [False, True])
+def test_a_scene_that_was_replaced_at_its_address_is_read_again(fetches, small_world):
+    for level in (0.3, 0.6):
+        small_world.items[:] = write_uniform_noise(small_world, level)
+        cube = open_glacier("Zongo", (2020, 2020), fetch=fetches)
+        assert cube.reflectance.mean(["scene", "y", "x"]).values == pytest.approx(
+            [level, 1.2 * level], abs=0.01
+        )
+
+
+def test_the_cache_is_used_while_the_server_of_the_files_fails(small_world):
+    small_world.items += write_uniform_noise(small_world, 0.3)
+    first = open_glacier("Zongo", (2020, 2020)).reflectance.values
+    small_world.broken = {".tif": "reset"}
+    assert np.array_equal(open_glacier("Zongo", (2020, 2020)).reflectance, first, equal_nan=True)
+
+
+def test_cached_items_that_state_a_version_need_no_request(small_world):
+    for item in write_uniform_noise(small_world, 0.3):
+        item["properties"]["updated"] = "2021-01-01T00:00:00Z"
+        small_world.items.append(item)
+    open_glacier("Zongo", (2020, 2020), fetch=True)
+    small_world.headers.clear()
+    open_glacier("Zongo", (2020, 2020)).load()
+    assert small_world.headers == []
+
+
 def test_only_blocks_near_the_ice_are_read_as_estimated(small_world):
     noise = np.random.default_rng(0).random((1536, 1536))
     for day in pd.to_datetime(DRY[:2]):

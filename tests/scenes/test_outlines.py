@@ -1,5 +1,6 @@
 """Read outlines in any format and projection: the ice of one survey, without rock and lakes."""
 
+import json
 import shutil
 from datetime import datetime
 
@@ -116,6 +117,32 @@ def test_a_traced_outline_is_simplified_and_too_many_vertices_are_rejected(twin,
         outlines.read_area(traced, "outline", grid)
     with_distant_ice = pd.concat([circle(100, grid), traced.translate(50_000)])
     assert len(outlines.read_area(with_distant_ice, "outline", grid)) == 1
+
+
+def write_rings(path, *counts):
+    """Write a GeoJSON with one feature for each count of vertices; GDAL would take far longer."""
+    features = []
+    for count in counts:
+        angle = np.linspace(0, 2 * np.pi, count)
+        ring = (np.c_[np.cos(angle), np.sin(angle)] + [7, 46]).round(7).tolist()
+        geometry = {"type": "Polygon", "coordinates": [ring]}
+        features.append({"type": "Feature", "properties": {}, "geometry": geometry})
+    path.write_text(json.dumps({"type": "FeatureCollection", "features": features}))
+    return path
+
+
+@pytest.mark.slow
+def test_a_geojson_with_more_vertices_than_gdal_allows_by_default_is_read(tmp_path):
+    shapes = outlines.read_shapes(write_rings(tmp_path / "a.geojson", 1_200_000), "outline")
+    assert shapes.count_coordinates().tolist() == [1_200_000]
+
+
+def test_the_largest_feature_of_a_geojson_must_keep_the_limit(tmp_path, monkeypatch):
+    monkeypatch.setitem(outlines.LIMITS, "vertices", (1000, "simplify"))
+    within = outlines.read_shapes(write_rings(tmp_path / "a.geojson", 1000, 1000), "outline")
+    assert len(within) == 2
+    with pytest.raises(InputError, match=r"1,001 vertices.*simplify"):
+        outlines.read_shapes(write_rings(tmp_path / "b.geojson", 4, 1001, 4), "outline")
 
 
 GRID = GeoBox((200, 200), Affine(10, 0, 339500, 0, -10, 5085500), "EPSG:32632")

@@ -1,6 +1,8 @@
 """Files of every format, with their axes, gaps and faults, give a pair and a stack one image."""
 
+import gzip
 import shlex
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -66,6 +68,41 @@ def test_axes_of_arrays_and_netcdf_are_found_by_name(form, tmp_path):
     images[:1].to_dataset(name="B08").to_netcdf(files[0])
     images[1].to_dataset(name="B08").to_netcdf(files[1])
     assert_is_the_pair(gdiv.open_pair(*files))
+
+
+def pack(images, folder, form):
+    """Put images as netCDF into an archive, which is then the only file of a folder."""
+    file = folder.with_name("unpacked") / "data" / "cube.nc"
+    file.parent.mkdir(parents=True, exist_ok=True)
+    images.to_dataset(name="B08").to_netcdf(file)
+    folder.mkdir(exist_ok=True)
+    if form == "gz":
+        (folder / "cube.nc.gz").write_bytes(gzip.compress(file.read_bytes()))
+    else:
+        shutil.make_archive(folder / "all", form, file.parents[1])
+    return next(folder.iterdir())
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("use_catalog")
+@pytest.mark.parametrize("form", ["zip", "tar", "gztar", "gz"])
+def test_netcdf_is_read_within_an_archive_and_again_when_that_changes(form, tmp_path):
+    for images in (cube(), cube() // 2):
+        archive = pack(images, tmp_path / "scenes", form)
+        for source in (archive, archive.parent):
+            np.testing.assert_allclose(1e4 * open_folder(source).reflectance[:, 0], images, 1e-6)
+    assert list(archive.parent.iterdir()) == [archive]
+    in_study = study_images(archive.parent, grid=GRID).reflectance
+    np.testing.assert_allclose(1e4 * in_study, images, 1e-6)
+
+
+@pytest.mark.usefixtures("use_catalog")
+def test_a_corrupt_netcdf_in_an_archive_is_named(tmp_path):
+    archive = pack(cube(), tmp_path / "scenes", "zip")
+    content = archive.read_bytes()
+    archive.write_bytes(content[:500] + bytes(50) + content[550:])
+    with pytest.raises(InputError, match=r"cube\.nc.*cannot be read"):
+        open_folder(archive)
 
 
 @pytest.mark.slow
