@@ -170,7 +170,9 @@ def join_tracks(surveys: gpd.GeoDataFrame, bounds: pd.DatetimeIndex) -> gpd.GeoD
     )
     joined.loc[is_short, [*MOTION, "speed"]] = np.nan
     joined["year"] = survey_year(joined.end, joined.geometry)
-    return pd.concat([surveys.drop(pd.concat(tracks).index), joined]).sort_index()
+    others = surveys.drop(pd.concat(tracks).index)
+    # pandas 2 makes NumPy warn if it joins an empty table with dates.
+    return (pd.concat([others, joined]) if len(others) else joined).sort_index()
 
 
 def _find_chains(surveys: gpd.GeoDataFrame) -> Iterator[gpd.GeoDataFrame]:

@@ -139,6 +139,10 @@ AZURE = ".blob.core.windows.net"
 #: has no time-out, and its ten attempts would take seven minutes.
 TOKEN_RETRIES, PATIENCE = 4, 60.0
 
+#: Held while stackstac describes a stack. It calls pandas, which enables all deprecation warnings
+#: for a moment, and two threads that overlap there would leave them enabled.
+STACKING = threading.Lock()
+
 KEYS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 BILLED = f"AWS bills you for the transfer: to agree, set AWS_REQUEST_PAYER=requester, {KEYS}"
 
@@ -168,25 +172,26 @@ def read_numbers(
         }
         for file in files
     ]
-    numbers = stackstac.stack(
-        items,
-        assets=["image"],
-        epsg=epsg,
-        bounds=bounds,
-        resolution=step,
-        snap_bounds=False,
-        chunksize=chunks,
-        dtype=np.dtype(np.float32),
-        fill_value=np.float32("nan"),
-        rescale=False,
-        sortby_date=False,
-        xy_coords=False,
-        properties=False,
-        band_coords=False,
-        # A step without options would enter the last environment twice, and never leave it.
-        gdal_env=stackstac.LayeredEnv({}, *[dict(options)] * 3),
-        errors_as_nodata=(),  # by default, a missing file is an empty scene
-    ).data[:, 0]
+    with STACKING:
+        numbers = stackstac.stack(
+            items,
+            assets=["image"],
+            epsg=epsg,
+            bounds=bounds,
+            resolution=step,
+            snap_bounds=False,
+            chunksize=chunks,
+            dtype=np.dtype(np.float32),
+            fill_value=np.float32("nan"),
+            rescale=False,
+            sortby_date=False,
+            xy_coords=False,
+            properties=False,
+            band_coords=False,
+            # A step without options would enter the last environment twice, and never leave it.
+            gdal_env=stackstac.LayeredEnv({}, *[dict(options)] * 3),
+            errors_as_nodata=(),  # by default, a missing file is an empty scene
+        ).data[:, 0]
     voids = np.array(list_voids(files[0]), np.float32)
     return numbers.map_blocks(hide_voids, voids, meta=np.empty((0, 0, 0), np.float32))
 
