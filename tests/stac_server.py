@@ -49,6 +49,7 @@ class StacServer:
         self.faults: list = []
         self.broken: dict = {}
         self.spares_headers = False
+        self.states_versions = True  # as the header ETag of each file
         self.searches = self.bytes = self.refused = self.tokens = self.expired = 0
         self.requested: list[str] = []  # files whose content was asked for
         self.headers: list = []
@@ -235,7 +236,8 @@ class Handler(BaseHTTPRequestHandler):
         if fault == "page":
             return self.send(200, b"<html>Please log in</html>", {"Content-Type": "text/html"})
         data, headers, status = path.read_bytes(), {"Accept-Ranges": "bytes"}, 200
-        headers["ETag"] = f'"{path.stat().st_mtime_ns}"'
+        if server.states_versions:
+            headers["ETag"] = f'"{path.stat().st_mtime_ns}"'
         if wanted := re.fullmatch(r"bytes=(\d+)-(\d*)", self.headers.get("Range", "")):
             start, end = int(wanted[1]), min(int(wanted[2] or len(data)), len(data) - 1)
             headers["Content-Range"] = f"bytes {start}-{end}/{len(data)}"

@@ -39,7 +39,7 @@ from gdiv.scenes.load import (
     sign_link,
 )
 from gdiv.scenes.rasters import DamageError, gdal_options, is_remote, open_raster
-from gdiv.scenes.remote_versions import read_version, renew_version
+from gdiv.scenes.remote_versions import read_version, renew_version, with_versioned_link
 from gdiv.scenes.sensors import CLASSES
 
 #: Row and column of a square, counted from the corner of the scenes.
@@ -210,7 +210,7 @@ def _fetch_batch(file: File, lattice: Lattice, square: Square) -> Image:
     squares = sorted({square, *list_missing(file, lattice, batch)})
     top, left = np.min(squares, axis=0)
     chunks = [(row - top, column - left) for row, column in squares]
-    parts = request_numbers(file, lattice.grid_of(squares), chunks)
+    parts = request_numbers(with_versioned_link(file), lattice.grid_of(squares), chunks)
     for path, numbers in zip(_cached_paths(file, lattice, squares), parts, strict=True):
         _write_cached(path, numbers)
     return parts[squares.index(square)]

@@ -366,7 +366,7 @@ def request_numbers(file: File, grid: GeoBox, chunks: Sequence[tuple[int, int]])
             except (OSError, RuntimeError, InputError) as error:
                 causes = list_causes(error)
 
-            forget_file(link)
+            _forget(link)
             reason, words = short_message(causes[-1]), " ".join(map(str, causes))
             if MISSING.search(words):
                 raise DamageError(f"{file['id']} could not be read ({reason})")
@@ -433,8 +433,8 @@ def _probe(url: str) -> str:
     return "the response is a web page" if is_page else ""
 
 
-def forget_file(link: str) -> None:
-    """Make GDAL drop its copy of a file, which may be cut or outdated, by closing the file."""
+def _forget(link: str) -> None:
+    """Make GDAL drop its copy of a file, which may hold a cut response, by closing the file."""
     once = {"GDAL_HTTP_MAX_RETRY": "0", "GDAL_HTTP_TIMEOUT": "5"}
     with suppress(OSError), rasterio.Env(CPL_VSIL_CURL_NON_CACHED="/vsi", **once):
         rasterio.open(gdal_name(link), driver="GTiff").close()

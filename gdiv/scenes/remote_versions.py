@@ -13,40 +13,47 @@ import requests
 from gdiv.base.files import cache_folder, hash_parts
 from gdiv.base.safe_writing import replacing
 from gdiv.scenes.downloads import is_url
-from gdiv.scenes.load import File, forget_file
+from gdiv.scenes.load import File
 
 #: Folder of the records in the user's cache.
 FOLDER = "scene-versions"
-#: Headers of which at least one changes when a file is replaced.
-HEADERS = ("ETag", "Last-Modified", "Content-Length")
+#: Headers that state the version of a file.
+HEADERS = ("ETag", "Last-Modified")
 #: Seconds to wait for them; without an answer, the cache is used as it is.
 TIMEOUT = 5
 
 
 def read_version(file: File) -> str:
     """Return the version that the item of a file states, or else that on record; no request."""
-    if _needs_request(file):
-        with suppress(OSError, UnicodeError):
-            return _record_of(file).read_text("utf-8")
-    return str(file["version"])
+    recorded = _read_record(file) if _lacks_version(file) else None
+    return recorded or str(file["version"])
+
+
+def with_versioned_link(file: File) -> File:
+    """Add the version on record to the link, as a fragment that is not sent to the server.
+
+    GDAL keeps the bytes of each link in memory, and would otherwise reuse those of a replaced file.
+    """
+    recorded = _read_record(file) if _lacks_version(file) else None
+    return {**file, "link": f"{file['link']}#{hash_parts(recorded)[:16]}"} if recorded else file
 
 
 def renew_version(file: File) -> None:
-    """Ask the server for the present version of a file, unless its item states one."""
-    if not _needs_request(file):
+    """Ask the server for the present version of a file, unless its item states one.
+
+    A server that has answered without a version is not asked again.
+    """
+    if not _lacks_version(file) or (recorded := _read_record(file)) == "":
         return
     version = _request_version(file["link"])
-    if not version or version == read_version(file):
+    if version is None or version == recorded:
         return
-    record = _record_of(file)
-    if record.exists():
-        forget_file(file["link"])
     # A full cache is reported when the squares are written.
-    with suppress(OSError), replacing(record) as partial:
+    with suppress(OSError), replacing(_record_of(file)) as partial:
         partial.write_text(version, "utf-8")
 
 
-def _needs_request(file: File) -> bool:
+def _lacks_version(file: File) -> bool:
     # Planetary Computer, whose links are signed, gives a reprocessed scene a new link.
     return pd.isna(file["version"]) and is_url(file["link"]) and not file["is_signed"]
 
@@ -55,11 +62,18 @@ def _record_of(file: File) -> Path:
     return cache_folder(FOLDER) / hash_parts(file["link"])[:32]
 
 
-def _request_version(url: str) -> str:
-    """Request the `HEADERS` of a file as one text; empty if the server gives none."""
+def _read_record(file: File) -> str | None:
+    try:
+        return _record_of(file).read_text("utf-8", errors="replace")
+    except OSError:
+        return None
+
+
+def _request_version(url: str) -> str | None:
+    """Request the `HEADERS` of a file as one text; None if the request fails."""
     try:
         response = requests.head(url, allow_redirects=True, timeout=TIMEOUT)
     except requests.RequestException:
-        return ""
+        return None
     stated = [response.headers[name] for name in HEADERS if name in response.headers]
-    return " ".join(stated) if response.ok else ""
+    return " ".join(stated) if response.ok else None

@@ -74,9 +74,11 @@ def test_the_cache_is_used_while_the_server_of_the_files_fails(small_world):
     assert np.array_equal(open_glacier("Zongo", (2020, 2020)).reflectance, first, equal_nan=True)
 
 
-def test_cached_items_that_state_a_version_need_no_request(small_world):
+@pytest.mark.parametrize("updated", ["2021-01-01T00:00:00Z", None])
+def test_no_version_is_requested_if_the_item_has_one_or_the_server_has_none(updated, small_world):
+    small_world.states_versions = bool(updated)
     for item in write_uniform_noise(small_world, 0.3):
-        item["properties"]["updated"] = "2021-01-01T00:00:00Z"
+        item["properties"]["updated"] = updated
         small_world.items.append(item)
     open_glacier("Zongo", (2020, 2020), fetch=True)
     small_world.headers.clear()

@@ -1,6 +1,9 @@
 """On every kind of grid, pixels keep their position, and only the necessary ones are read."""
 
+import sys
 import tracemalloc
+import warnings
+from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import odc.geo.xr
@@ -27,6 +30,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.base.errors import LimitError
+from gdiv.scenes.load import read_numbers
 
 pytestmark = pytest.mark.filterwarnings("ignore:resampled the")
 
@@ -177,3 +181,18 @@ def test_more_files_are_read_than_can_be_open_at_once(tmp_path):
 def test_a_study_keeps_a_year_that_has_only_coarse_scenes(tmp_path):
     write_pair(tmp_path, (other("EPSG:32632", 5, shape=(192, 192)), GRID))
     assert study_images(tmp_path).spacing == 10
+
+
+@pytest.mark.slow
+def test_threads_that_open_files_leave_the_filters_of_warnings_unchanged(tmp_path):
+    file = {"id": "a", "time": DATES[0], "band": "nir", "number": 1, "nodata": np.nan, "grid": GRID}
+    file["link"] = str(write(tmp_path / "a.tif"))
+    read_numbers([file], GRID)  # imports may add filters
+    before, interval = list(warnings.filters), sys.getswitchinterval()
+    sys.setswitchinterval(1e-5)
+    try:
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(read_numbers, [[file]] * 40, [GRID] * 40))
+    finally:
+        sys.setswitchinterval(interval)
+    assert warnings.filters == before
