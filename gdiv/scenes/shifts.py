@@ -268,7 +268,7 @@ def _quick_flow(reference: Image, secondary: Image) -> Flow:
     first, second = (np.nan_to_num(quick_contrast(each)) for each in (reference, secondary))
     flow = search_patches(first, second)
     places = (flow + np.indices(first.shape, np.float32)[::-1]).transpose(1, 2, 0)
-    moved = cv2.remap(second, places, None, cv2.INTER_LINEAR)  # type: ignore[call-overload]
+    moved = cv2.remap(second, places, None, cv2.INTER_LINEAR)  # type: ignore[call-overload, unused-ignore]
     both, own, other = (
         gaussian_blur(each, CELL / 4) for each in (first * moved, first**2, moved**2)
     )
