@@ -13,8 +13,10 @@ help:  ## list the commands
 
 # Few pairs, short trainings and a small test; binder/demo has the same options.
 STORY := -p max_pairs=4 -p steps=200 -p joint_steps=200 -p test_side=320
+# gdiv refuses a parameter that is given twice, so those in OPTIONS are left out here.
+OVERRIDDEN = $(foreach word,$(OPTIONS),$(firstword $(subst =, ,$(word)))=%)
 study: $(ENV)/study.ready  ## run the study on the synthetic valley glacier
-	$(RUN)/gdiv run synthetic $(STORY) $(OPTIONS)
+	$(RUN)/gdiv run synthetic $(addprefix -p ,$(filter-out -p $(OVERRIDDEN),$(STORY))) $(OPTIONS)
 
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
@@ -65,8 +67,11 @@ lint-text:
 	$(RUN)/numpydoc lint $$(find gdiv -name '*.py')
 	$(RUN)/nbstripout --verify notebooks/*.ipynb
 
+# uv prefers one version for all systems, so the upper bounds for macOS in pyproject.toml would hold back the others.
+BEYOND_MACOS := "netcdf4>=1.7.5" "opencv-python-headless>=5.1" "rasterio>=1.5.2"
 constraints:  ## regenerate constraints.txt and binder/requirements.txt; UPGRADE=--upgrade also upgrades existing pins
-	uv pip compile pyproject.toml --all-extras --universal --python-version 3.14 --fork-strategy fewest \
+	printf '%s; sys_platform != "darwin"\n' $(BEYOND_MACOS) | \
+	uv pip compile pyproject.toml --constraint - --all-extras --universal --python-version 3.14 \
 		--no-annotate --quiet --custom-compile-command "make constraints" $(UPGRADE) --output-file constraints.txt
 	sh binder/pin
 

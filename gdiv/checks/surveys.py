@@ -38,7 +38,7 @@ SOUTHERN_SUMMER = 10
 #: Distance over which a direction is converted, in units of the map, far above PROJ's rounding.
 STEP = 100
 EARTH = pyproj.Geod(ellps="WGS84")
-YEAR = pd.Timedelta(days=DAYS_PER_YEAR)
+YEAR = pd.Timedelta(DAYS_PER_YEAR, "D")
 #: Steps from which their scatter can be measured.
 MIN_STEPS = 6
 #: Usual step of a logger at most, days. Longer steps are surveys, which are compared as they are.
@@ -170,7 +170,9 @@ def join_tracks(surveys: gpd.GeoDataFrame, bounds: pd.DatetimeIndex) -> gpd.GeoD
     )
     joined.loc[is_short, [*MOTION, "speed"]] = np.nan
     joined["year"] = survey_year(joined.end, joined.geometry)
-    return pd.concat([surveys.drop(pd.concat(tracks).index), joined]).sort_index()
+    others = surveys.drop(pd.concat(tracks).index)
+    # pandas 2 makes NumPy warn if it joins an empty table with dates.
+    return (pd.concat([others, joined]) if len(others) else joined).sort_index()
 
 
 def _find_chains(surveys: gpd.GeoDataFrame) -> Iterator[gpd.GeoDataFrame]:
@@ -220,7 +222,7 @@ def _as_survey(steps: gpd.GeoDataFrame, error: float) -> gpd.GeoDataFrame:
 
 def warn_of_short_surveys(table: pd.DataFrame) -> None:
     """Name the single surveys whose difference from the map may be the error of their positions."""
-    days = (table.end - table.start) / pd.Timedelta(days=1)
+    days = (table.end - table.start) / pd.Timedelta(1, "D")
     in_metres = table.vector_difference * days / DAYS_PER_YEAR
     is_far = table.vector_difference > table.estimated
     if (is_short := (days < SHORT_DAYS) & is_far & (in_metres < HANDHELD)).any():

@@ -27,6 +27,7 @@ damaged in every attempt while the server answers, raises a DamageError.
 import re
 import threading
 import time
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import cache
@@ -138,6 +139,10 @@ AZURE = ".blob.core.windows.net"
 #: has no time-out, and its ten attempts would take seven minutes.
 TOKEN_RETRIES, PATIENCE = 4, 60.0
 
+#: Held while stackstac describes a stack. It calls pandas, which enables all deprecation warnings
+#: for a moment, and two threads that overlap there would leave them enabled.
+STACKING = threading.Lock()
+
 KEYS = "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
 BILLED = f"AWS bills you for the transfer: to agree, set AWS_REQUEST_PAYER=requester, {KEYS}"
 
@@ -167,25 +172,26 @@ def read_numbers(
         }
         for file in files
     ]
-    numbers = stackstac.stack(
-        items,
-        assets=["image"],
-        epsg=epsg,
-        bounds=bounds,
-        resolution=step,
-        snap_bounds=False,
-        chunksize=chunks,
-        dtype=np.dtype(np.float32),
-        fill_value=np.float32("nan"),
-        rescale=False,
-        sortby_date=False,
-        xy_coords=False,
-        properties=False,
-        band_coords=False,
-        # A step without options would enter the last environment twice, and never leave it.
-        gdal_env=stackstac.LayeredEnv({}, *[dict(options)] * 3),
-        errors_as_nodata=(),  # by default, a missing file is an empty scene
-    ).data[:, 0]
+    with STACKING:
+        numbers = stackstac.stack(
+            items,
+            assets=["image"],
+            epsg=epsg,
+            bounds=bounds,
+            resolution=step,
+            snap_bounds=False,
+            chunksize=chunks,
+            dtype=np.dtype(np.float32),
+            fill_value=np.float32("nan"),
+            rescale=False,
+            sortby_date=False,
+            xy_coords=False,
+            properties=False,
+            band_coords=False,
+            # A step without options would enter the last environment twice, and never leave it.
+            gdal_env=stackstac.LayeredEnv({}, *[dict(options)] * 3),
+            errors_as_nodata=(),  # by default, a missing file is an empty scene
+        ).data[:, 0]
     voids = np.array(list_voids(files[0]), np.float32)
     return numbers.map_blocks(hide_voids, voids, meta=np.empty((0, 0, 0), np.float32))
 
@@ -308,10 +314,15 @@ def describe_access(link: str, bucket: Bucket | None) -> str:
     return f"its bucket needs S3 keys of {host}: set {KEYS}"
 
 
+def lacks_consent(bucket: Bucket | None) -> bool:
+    """Check whether a bucket bills its reader, and the user has not agreed to that."""
+    is_billed = bucket is not None and bucket.access == "requester-pays"
+    return is_billed and not get_gdal_config("AWS_REQUEST_PAYER")
+
+
 def require_consent(buckets: Iterable[Bucket | None]) -> None:
     """Raise a SceneError if a bucket bills its reader, unless the user has agreed to that."""
-    is_billed = any(bucket and bucket.access == "requester-pays" for bucket in buckets)
-    if is_billed and not get_gdal_config("AWS_REQUEST_PAYER"):
+    if any(map(lacks_consent, buckets)):
         raise SceneError(f"the scenes were not read, since {BILLED}; or choose another --source")
 
 
@@ -320,6 +331,9 @@ def sign_link(link: str) -> str:
     address = urlparse(link)
     if not address.netloc.endswith(AZURE):
         return link
+    # The client uses a deprecated form of pydantic. Threads sign links, so `catch_warnings` would
+    # be unsafe.
+    warnings.filterwarnings("ignore", "Support for class-based `config`", DeprecationWarning)
     with requires("glacier", "this source"):
         from planetary_computer import sas
         from planetary_computer.utils import parse_blob_url
