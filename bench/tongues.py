@@ -112,7 +112,7 @@ class Tongue:
         days = [np.sort(rng.choice(120, self.scenes, False)) for _ in range(self.summers)]
         dates = pd.DatetimeIndex(
             [
-                pd.Timestamp(FIRST + n, 6, 15) + pd.Timedelta(days=d)
+                pd.Timestamp(FIRST + n, 6, 15) + pd.Timedelta(d, "D")
                 for n, own in enumerate(days)
                 for d in own
             ]

@@ -90,7 +90,7 @@ def list_annual_pairs(scenes: xr.Dataset) -> pd.DataFrame:
     dates, orbits = pd.DatetimeIndex(scenes.time.values), scenes.orbit.values
     shown = (scenes.reflectance.notnull() & scenes.glacier).sum(("y", "x")).values
     first, second = np.triu_indices(len(dates), 1)
-    days = ((dates[second] - dates[first]) / pd.Timedelta(days=1)).to_numpy()
+    days = ((dates[second] - dates[first]) / pd.Timedelta(1, "D")).to_numpy()
     clear = np.minimum(shown[first], shown[second]) / max(shown.max(), 1)
     kept = (days >= 0.5) & (clear > 0)
     if not kept.any():

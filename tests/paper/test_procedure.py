@@ -128,7 +128,7 @@ def test_another_method_can_match_the_pairs_of_a_displacement(labelled):
 def test_each_year_counts_once_however_many_pairs_it_has(summer):
     one = make_displacement(u=[[[1, 1, np.nan]]] * 2, v=[[[0, 0, 0]]] * 2).isel(pair=[0] * 3)
     ends = pd.Timestamp(f"2021-{summer}") + pd.to_timedelta([0, 30, 365], "D")
-    starts = ends - pd.Timedelta(days=365)
+    starts = ends - pd.Timedelta(365, "D")
     pairs = one.assign_coords(reference_date=("pair", starts), secondary_date=("pair", ends))
     pairs["u"] = pairs.u * xr.DataArray(np.float32([1, 1, 4]), dims="pair")
     pairs.u[2, 0, 1] = np.nan
