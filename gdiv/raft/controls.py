@@ -9,7 +9,7 @@ from gdiv.pixels.arrays import Image
 from gdiv.pixels.cells import CELL, distance_from
 from gdiv.pixels.splines import displace
 from gdiv.raft.any_network import find_device, run_on_pairs
-from gdiv.raft.device import on_fastest_device
+from gdiv.raft.device import copy_to_fastest_device
 from gdiv.raft.joint_costs import Frames
 from gdiv.raft.joint_labels import Labels
 from gdiv.raft.joint_network import JointRaft
@@ -52,7 +52,7 @@ def control_on_tiles(network: torch.nn.Module, samples: Sequence[Sample]) -> dic
     labels = np.array([label for _, label in samples])
     known = np.isfinite(labels)
     check_runnable(network)
-    network = on_fastest_device(network)
+    network = copy_to_fastest_device(network).eval()
 
     def find_share(flows: Image) -> float:
         return float((flows * labels)[known].sum() / (labels[known] ** 2).sum())
@@ -72,10 +72,8 @@ def _predict_tiles(network: torch.nn.Module, reference: Image, secondary: Image)
     """Predict the flows of tiles ``(tiles, C, H, W)``, on the pixels that both images have."""
     pairs = torch.from_numpy(np.concatenate([reference, secondary], axis=1))
     pairs = torch.where(pairs.isfinite().all(1, keepdim=True), pairs, torch.nan)
-    training = network.training
     batches = pairs.to(find_device(network)).split(BATCH)
-    flows = [run_on_pairs(network.eval(), *batch.chunk(2, dim=1))[-1] for batch in batches]
-    network.train(training)
+    flows = [run_on_pairs(network, *batch.chunk(2, dim=1))[-1] for batch in batches]
     return torch.cat(flows).cpu().numpy()
 
 

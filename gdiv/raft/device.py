@@ -66,11 +66,10 @@ def one_thread() -> Iterator[None]:
         torch.set_num_threads(threads)
 
 
-def on_fastest_device[Module: torch.nn.Module](network: Module) -> Module:
-    """Copy a network from the CPU to the device of `choose_device`; any other one stays."""
-    if find_device(network).type != "cpu" or (device := choose_device()) == "cpu":
-        return network
-    return copy_network(network).to(device)
+def copy_to_fastest_device[Module: torch.nn.Module](network: Module) -> Module:
+    """Copy a network for one thread; one on the CPU goes to the device of `choose_device`."""
+    own = copy_network(network)
+    return own.to(choose_device()) if find_device(own).type == "cpu" else own
 
 
 @cache  # every pair that is matched asks again

@@ -1,7 +1,7 @@
 """Apply a network of pairs to chosen pairs, or to any cube."""
 
 import warnings
-from threading import Lock
+from threading import local
 
 import numpy as np
 import pandas as pd
@@ -22,7 +22,7 @@ from gdiv.paper.procedure import (
 )
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.raft.any_network import copy_network
-from gdiv.raft.device import on_fastest_device, one_thread_on_mps
+from gdiv.raft.device import copy_to_fastest_device, one_thread_on_mps
 from gdiv.raft.pair_flow import MIN_TILE, TILE, evaluate_flow
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
@@ -162,19 +162,20 @@ def predict_pairs(
 
 
 class _Matcher:
-    """Predicts within Dask's tasks, since only the worker that runs one can choose its device."""
+    """Predicts within Dask's tasks, since only the worker that runs one can choose its device.
+
+    Each thread has its own copy of the network, which may keep values on itself while it runs.
+    """
 
     def __init__(self, network: torch.nn.Module, tile: int | None) -> None:
         self._network, self._tile = network, tile
-        self._on_device: torch.nn.Module | None = None
-        self._lock = Lock()
+        self._thread = local()
 
     def __reduce__(self) -> tuple[type, tuple[torch.nn.Module, int | None]]:
         return _Matcher, (self._network, self._tile)
 
     def __call__(self, reference: Image, secondary: Image) -> Flow:
         with one_thread_on_mps():
-            with self._lock:
-                if self._on_device is None:
-                    self._on_device = on_fastest_device(self._network)
-            return evaluate_flow(self._on_device, reference, secondary, self._tile)
+            if not hasattr(self._thread, "network"):
+                self._thread.network = copy_to_fastest_device(self._network)
+            return evaluate_flow(self._thread.network, reference, secondary, self._tile)

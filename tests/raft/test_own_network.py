@@ -1,5 +1,7 @@
 """Any module that maps two images to a list of flows trains, predicts, and is stored as itself."""
 
+import time
+
 import numpy as np
 import pytest
 import torch
@@ -159,3 +161,21 @@ def test_a_changed_joint_raft_and_shared_weights_are_stored(tmp_path):
     gdiv.save_weights(network, tmp_path / "weights")
     with pytest.raises(ValueError, match="own layers"):
         gdiv.load_weights(tmp_path / "weights")
+
+
+class Stateful(nn.Module):
+    """It keeps its input on itself while it works, as torchvision's RAFT keeps its costs."""
+
+    def forward(self, reference, secondary):
+        self.pair = torch.cat([reference, secondary], 1)
+        time.sleep(0.1)
+        return [self.pair]
+
+
+def test_threads_do_not_share_the_state_of_a_network():
+    images = np.float32([IMAGES[0] + number for number in range(4)])
+    cube = xr.Dataset({"reflectance": (("scene", "y", "x"), images)}, {"scene": list("abcd")})
+    pairs = make_pair_table(0, 0).iloc[[0] * 4].assign(reference=list("abcd"), secondary="a")
+    lazy = gdiv.predict_pairs(cube, pairs, Chain(), Stateful())
+    found = lazy.u.compute(scheduler="threads", num_workers=4)
+    np.testing.assert_allclose(found[:, 20, 20], images[:, 20, 20], atol=1e-4)
