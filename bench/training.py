@@ -2,7 +2,7 @@
 
 Run ``python bench/training.py``; it needs torchvision. Both networks get the same tiles of the
 Rhone Glacier, the same refinements and the same precision. A step includes drawing its tiles, the
-loss and the optimiser. The peer has the fastest plain loop that we found, with fused AdamW.
+loss and the optimiser. The peer has a plain loop with fused AdamW, which never waits for a GPU.
 """
 
 import argparse

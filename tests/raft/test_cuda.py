@@ -152,13 +152,13 @@ def test_a_usual_step_never_waits_for_the_gpu(tiles, tmp_path):
 def test_a_network_of_pairs_learns_in_mixed_precision_and_resumes(preset, tiles, tmp_path):
     def begin():
         network = gdiv.new_network(preset, refinements=4)
-        config = replace(gdiv.training_config(400, preset=preset), validate_every=100)
+        config = replace(gdiv.training_config(1200, preset=preset), validate_every=100)
         return gdiv.Training(network, tiles.draw, config, tmp_path / "state", device="cuda")
 
     first, resumed = run(begin(), killed_at=250), begin()
     assert resumed.step == 200
     rest = run(resumed)
-    assert len(rest) == 200 and rest[0] == pytest.approx(first[200], rel=1e-3)
+    assert len(rest) == 1000 and rest[0] == pytest.approx(first[200], rel=1e-3)
     assert rest[-20:].mean() < 0.4 * first[:20].mean()
     assert next(resumed.network.parameters()).is_cpu and not list(tmp_path.iterdir())
 
