@@ -1,8 +1,10 @@
 """The file from which a training resumes, and the fingerprints that tell it from another one."""
 
 import json
+import math
+import time
 import warnings
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -12,14 +14,85 @@ from safetensors import safe_open
 from safetensors.torch import load
 from torch import Tensor
 
+from gdiv.base.files import expand_home
 from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.hashes import measure
 from gdiv.base.ownership import is_as_written, note_written
 from gdiv.base.safe_writing import free_name
+from gdiv.raft.kept_checkpoint import FINISHED_FOR
 from gdiv.raft.weights import write_tensors
 
 #: Largest difference of two fingerprints that the rounding of another processor can explain.
 ROUNDING = 1e-4
+#: The same for a loss, relative to its size.
+LOSS_ROUNDING = 1e-3
+#: Maximum time between checkpoints, which is the work that an interruption loses, seconds.
+CHECKPOINT_SECONDS = 20.0
+
+
+class Checkpoint:
+    """The file of one training, which holds the state before a step and the loss of that step.
+
+    A resumed training repeats that step, and so notices a loss that has changed. Its `settings`,
+    its initial `weights` and all its batches up to that step must be the same too.
+    """
+
+    def __init__(self, path: str | Path, settings: str, weights: Iterable[Tensor]) -> None:
+        self._path = Path(expand_home(path))
+        #: Name of the code that removes the file, if it is a `KeptCheckpoint`.
+        self.caller: str = getattr(path, "caller", "")
+        self._settings = settings
+        self._initial = torch.stack([fingerprint([each]) for each in weights])
+        self._written = time.monotonic()
+        self._expected_loss: float | None = None
+
+    def is_late(self) -> bool:
+        """Check whether an interruption would now lose too much work."""
+        return time.monotonic() - self._written > CHECKPOINT_SECONDS
+
+    def write(self, tensors: dict[str, Tensor], progress: dict[str, Any], is_last: bool) -> None:
+        """Store the state, with the fingerprints of the batches as its tensor ``samples``."""
+        record = progress | {"settings": self._settings}
+        if is_last and self.caller:
+            record[FINISHED_FOR] = self.caller
+        write_checkpoint(self._path, tensors | {"initial": self._initial}, record)
+        self._written = time.monotonic()
+
+    def read(
+        self, fingerprint_step: Callable[[int], Tensor]
+    ) -> tuple[dict[str, Tensor], dict[str, Any]] | None:
+        """Read what `write` has stored, if this training would have reached the same state."""
+        if not self._path.exists():
+            return None
+        progress = read_progress(self._path)
+        is_of_other_caller = progress.get(FINISHED_FOR, self.caller) != self.caller
+        if is_of_other_caller and is_as_written(self._path):
+            self._path.unlink()  # as its own training would have done without that caller
+            return None
+        if not is_of_other_caller and progress.get("settings") == self._settings:
+            # Tensors that are mapped from the file would keep Windows from replacing it.
+            tensors = load(self._path.read_bytes())
+            samples = torch.stack([*map(fingerprint_step, range(len(tensors["samples"])))])
+            found = torch.cat([self._initial, samples.cpu()])
+            stored = torch.cat([tensors["initial"], tensors["samples"]])
+            if torch.allclose(found, stored, 0, ROUNDING):
+                self._expected_loss = progress["loss"]
+                return tensors, progress
+        set_aside(self._path)
+        return None
+
+    def rejects(self, loss: Tensor) -> bool:
+        """Set the file aside if the first loss after `read` differs from the stored one."""
+        expected, self._expected_loss = self._expected_loss, None
+        if expected is None or math.isclose(loss.item(), expected, rel_tol=LOSS_ROUNDING):
+            return False
+        set_aside(self._path)
+        return True
+
+    def finish(self) -> None:
+        """Remove the file of a finished training, unless its caller does so later."""
+        if not self.caller:
+            self._path.unlink(missing_ok=True)
 
 
 def fingerprint(tensors: Iterable[Tensor]) -> Tensor:
@@ -97,11 +170,6 @@ def read_progress(path: Path) -> dict[str, Any]:
         raise ValueError(f"{path} is not the checkpoint of a training; use another file") from error
     check_format(metadata.get(FORMAT_KEY), path)
     return dict(progress)
-
-
-def read_tensors(path: Path) -> dict[str, Tensor]:
-    """Read a checkpoint whole; tensors that are mapped from it would keep Windows from writing."""
-    return load(path.read_bytes())
 
 
 def set_aside(path: Path) -> None:

@@ -93,14 +93,15 @@ def evaluate_flow(network: nn.Module, reference: Image, secondary: Image, tile: 
     torch.get_num_threads()  # the first call of PyTorch in a thread would undo the limit
     with without_nested_threads():
         pair = torch.from_numpy(images).to(find_device(network))
-        flows = dict(_predict_crops(network, pair, crops))
-        total = pair.new_zeros(2, *pair.shape[2:])
+        shapes = {_measure(window) for window in windows}
+        fades = {shape: _fade(shape, overlap, pair.device) for shape in shapes}
         weights = pair.new_zeros(pair.shape[2:])
         for window in windows:
-            weights[window] += _fade(window, overlap, pair.device)
-        for number, (window, crop) in enumerate(zip(wanted, crops, strict=True)):
-            fade = _fade(window, overlap, pair.device)[within(crop, window)]
-            total[:, *crop] += fade * flows[number]
+            weights[window] += fades[_measure(window)]
+        total = pair.new_zeros(2, *pair.shape[2:])
+        for number, part in _predict_crops(network, pair, crops):
+            window, crop = wanted[number], crops[number]
+            total[:, *crop] += fades[_measure(window)][within(crop, window)] * part
         flow = (total / weights).cpu().numpy()
     if not np.isfinite(flow).all():
         raise ValueError("the network predicts NaN or infinite flows; check it, or train a new one")
@@ -165,7 +166,7 @@ def _predict_crops(
     """Yield the number and the flow of each crop; those of one shape form batches."""
     by_shape = defaultdict(list)
     for number, crop in enumerate(crops):
-        by_shape[tuple(span.stop - span.start for span in crop)].append(number)
+        by_shape[_measure(crop)].append(number)
     for shape, numbers in by_shape.items():
         size = 1 if pair.is_cpu else max(BATCH_PIXELS // math.prod(shape), 1)
         for chosen in batched(numbers, size):  # noqa: B911
@@ -173,11 +174,14 @@ def _predict_crops(
             yield from zip(chosen, run_on_pairs(network, *batch)[-1], strict=True)
 
 
-def _fade(window: Window, overlap: int, device: torch.device) -> Tensor:
+def _measure(window: Window) -> tuple[int, ...]:
+    return tuple(span.stop - span.start for span in window)
+
+
+def _fade(shape: tuple[int, ...], overlap: int, device: torch.device) -> Tensor:
     """Make weights that rise smoothly from the edges of a window, across the overlap."""
     ramps = []
-    for span in window:
-        length = span.stop - span.start
+    for length in shape:
         positions = torch.arange(length, dtype=torch.float32, device=device) + 0.5
         from_end = torch.minimum(positions, length - positions).clamp(max=overlap)
         ramps.append(torch.sin(math.pi / 2 * from_end / overlap) ** 2)

@@ -30,26 +30,20 @@ from torch.utils.data import default_collate
 from tqdm import tqdm
 
 from gdiv.base.errors import FixableError
-from gdiv.base.files import expand_home
 from gdiv.raft import checkpoints
 from gdiv.raft.any_network import name_layers
 from gdiv.raft.batches import Batch, Batches, Draw, check_batches
 from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
 from gdiv.raft.forward_pass import ForwardPass
 from gdiv.raft.joint_network import JointRaft
-from gdiv.raft.kept_checkpoint import FINISHED_FOR
 from gdiv.raft.optimiser import Muon
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
 
 #: The learning rate warms up over one in this many steps, as in RAFT (Teed and Deng 2020).
 WARM_UP = 20
-#: Maximum time between checkpoints, which is the work that an interruption loses, seconds.
-CHECKPOINT_SECONDS = 20.0
 #: Steps between two looks for a loss or a gradient that is not finite.
 CHECK_EVERY = 50
-#: Relative difference of a loss that the rounding of another processor can cause.
-LOSS_ROUNDING = 1e-3
 #: Largest learning rate of each preset of the paper's RAFT, chosen on synthetic twins.
 RATES = {"narrow": 2e-3, "paper": 5e-4}
 #: Points of a learning curve.
@@ -57,8 +51,8 @@ VALIDATIONS = 25
 #: Product of the weights and the pixels of a batch below which more threads only wait for each
 #: other. The trainings of the demo are five times smaller.
 SMALL_STEP = 1e10
-#: Columns of the log: the loss, the norm of its gradient, and the fingerprint of the batch.
-LOSS, NORM, SAMPLES = range(3)
+#: Columns of the log: the loss, and the norm of its gradient.
+LOSS, NORM = range(2)
 
 
 class DivergenceError(FixableError, FloatingPointError):
@@ -179,10 +173,13 @@ class Training:
         # Samples can state how their images were prepared, which every later use must repeat.
         vars(network)["card"] = getattr(network, "card", {}) | self._batches.card
 
-        self._path = None if checkpoint is None else Path(expand_home(checkpoint))
-        self._caller = getattr(checkpoint, "caller", "")  # of a `KeptCheckpoint`
-        if self._path is not None and self._path.exists():
-            self._resume(self._path)
+        self._checkpoint: checkpoints.Checkpoint | None = None
+        if checkpoint is not None:
+            sizes = network.config if isinstance(network, Raft | JointRaft) else ""
+            settings = f"{config} {sizes} {name_layers(network)}"
+            initial = self._initial_weights.values()
+            self._checkpoint = checkpoints.Checkpoint(checkpoint, settings, initial)
+            self._resume(self._checkpoint)
 
     def _start(self) -> None:
         """Set the state before the first step."""
@@ -190,18 +187,17 @@ class Training:
         self._optimiser = Muon(self.network.parameters(), self._config.rate, self._config.decay)
         self.step = 0
         self.history: list[dict[str, float]] = []
-        self._log = torch.zeros(self._config.steps, 3, dtype=torch.float32, device=self._device)
+        self._log = torch.zeros(self._config.steps, 2, dtype=torch.float32, device=self._device)
+        self._samples = self._log.new_zeros(self._config.steps)  # fingerprints of the batches
         self._seconds = 0.0
         self._awaits_update = self._is_first_prediction = False
         self._state_to_save: dict[str, torch.Tensor] = {}
-        self._expected_loss: float | None = None
         self._generators: dict[str, torch.Tensor] = {}  # to restore before the next step
 
     def __iter__(self) -> Iterator[Batch]:
         """Yield the batch of each remaining step, and validate between them."""
         steps, every = self._config.steps, self._config.validate_every
         self.network.train()
-        self._saved = time.monotonic()
         options = {"unit": "step", "mininterval": 1, "file": sys.stdout, "disable": not self._title}
         with (
             one_thread() if self._is_small else nullcontext(),
@@ -220,8 +216,8 @@ class Training:
                 bar.update(self.step - bar.n)
         self._forward.forget()
         self.network.cpu().eval()
-        if self._path is not None and not self._caller:
-            self._path.unlink(missing_ok=True)
+        if self._checkpoint:
+            self._checkpoint.finish()
 
     def _begin_step(self) -> Batch:
         """Draw the batch, and copy the state for a checkpoint before the user's loop changes it."""
@@ -229,9 +225,9 @@ class Training:
         if self._generators:
             checkpoints.restore_generators(self._generators, self._device)
             self._generators = {}
-        if self._path is not None:
-            self._log[self.step, SAMPLES] = _fingerprint_batch(batch)
-            if self._is_checkpoint_due():
+        if self._checkpoint:
+            self._samples[self.step] = _fingerprint_batch(batch)
+            if self._is_due(self._checkpoint):
                 self._require_finite()
                 self._state_to_save = checkpoints.copy_state(self.network, self._optimiser)
                 self._state_to_save |= checkpoints.copy_generators(self._device)
@@ -268,14 +264,12 @@ class Training:
         if not self._awaits_update:
             raise RuntimeError("call training.update(loss) once for each batch")
         self._awaits_update = False
-        if self._path is not None:
-            if self._has_other_loss(loss):
-                checkpoints.set_aside(self._path)
-                self._start()
-                self._generators = self._initial_generators
-                return
-            if self._state_to_save:
-                self._save(self._path, loss.item())
+        if self._checkpoint and self._checkpoint.rejects(loss):
+            self._start()
+            self._generators = self._initial_generators
+            return
+        if self._checkpoint and self._state_to_save:
+            self._save(self._checkpoint, loss.item())
 
         for group in self._optimiser.param_groups:
             group["lr"] = learning_rate(self.step, self._config)
@@ -289,7 +283,7 @@ class Training:
 
     def _require_finite(self) -> None:
         """Stop a training whose weights are lost, before they reach a checkpoint or the user."""
-        is_finite = self._log[: self.step, : NORM + 1].isfinite().cpu()
+        is_finite = self._log[: self.step].isfinite().cpu()
         if is_finite.all():
             return
         step, column = (~is_finite).nonzero()[0].tolist()
@@ -317,61 +311,33 @@ class Training:
         row = {"step": self.step, "loss": loss, "seconds": self._seconds, "validation": error}
         self.history.append(row)
 
-    # Checkpoints hold the state before a step, and the loss of that step.
+    @property
+    def _is_last_step(self) -> bool:
+        return self.step == self._config.steps - 1
 
-    def _is_checkpoint_due(self) -> bool:
+    def _is_due(self, checkpoint: checkpoints.Checkpoint) -> bool:
         follows_validation = bool(self.history) and self.history[-1]["step"] == self.step
-        is_late = time.monotonic() - self._saved > CHECKPOINT_SECONDS
-        return follows_validation or is_late or self._is_kept_at_this_step()
+        is_kept = bool(checkpoint.caller) and self._is_last_step
+        return follows_validation or is_kept or checkpoint.is_late()
 
-    def _is_kept_at_this_step(self) -> bool:
-        return bool(self._caller) and self.step == self._config.steps - 1
-
-    def _describe(self) -> str:
-        sizes = self.network.config if isinstance(self.network, Raft | JointRaft) else ""
-        return f"{self._config} {sizes} {name_layers(self.network)}"
-
-    def _fingerprint_weights(self) -> torch.Tensor:
-        weights = self._initial_weights.values()
-        return torch.stack([checkpoints.fingerprint([each]) for each in weights])
-
-    def _save(self, path: Path, loss: float) -> None:
-        tensors = {"log": self._log[: self.step + 1], "initial": self._fingerprint_weights()}
-        progress = {"settings": self._describe(), "step": self.step, "loss": loss}
+    def _save(self, checkpoint: checkpoints.Checkpoint, loss: float) -> None:
+        logs = {"log": self._log[: self.step], "samples": self._samples[: self.step + 1]}
+        progress: dict[str, Any] = {"step": self.step, "loss": loss}
         progress |= {"history": self.history, "seconds": self._seconds}
-        if self._is_kept_at_this_step():
-            progress[FINISHED_FOR] = self._caller
-        checkpoints.write_checkpoint(path, self._state_to_save | tensors, progress)
+        checkpoint.write(self._state_to_save | logs, progress, self._is_last_step)
         self._state_to_save = {}
-        self._saved = time.monotonic()
 
-    def _resume(self, path: Path) -> None:
-        """Continue from a checkpoint, if this training would have reached the same state."""
-        progress = checkpoints.read_progress(path)
-        if progress.get(FINISHED_FOR, self._caller) != self._caller:
-            return path.unlink()  # as its own training would have done without that caller
-        if progress.get("settings") != self._describe():
-            return checkpoints.set_aside(path)
-        tensors = checkpoints.read_tensors(path)
-        log = tensors["log"]
-        batches = map(self._batches.draw, range(len(log)))
-        samples = torch.stack([_fingerprint_batch(batch) for batch in batches]).cpu()
-        found = torch.cat([self._fingerprint_weights(), samples])
-        stored = torch.cat([tensors["initial"], log[:, SAMPLES]])
-        if not torch.allclose(found, stored, 0, checkpoints.ROUNDING):
-            return checkpoints.set_aside(path)
+    def _resume(self, checkpoint: checkpoints.Checkpoint) -> None:
+        stored = checkpoint.read(lambda step: _fingerprint_batch(self._batches.draw(step)))
+        if stored is None:
+            return
+        tensors, progress = stored
         checkpoints.restore_state(tensors, self.network, self._optimiser)
         self._generators = {name: tensors[name] for name in tensors if name.startswith("random.")}
-        self._log[: len(log)] = log
         self.step, self.history = progress["step"], progress["history"]
-        self._seconds, self._expected_loss = progress["seconds"], progress["loss"]
-
-    def _has_other_loss(self, loss: torch.Tensor) -> bool:
-        """Compare the loss of the step that a resumed training repeats with its first result."""
-        expected, self._expected_loss = self._expected_loss, None
-        if expected is None:
-            return False
-        return not math.isclose(loss.item(), expected, rel_tol=LOSS_ROUNDING)
+        self._seconds = progress["seconds"]
+        self._log[: self.step] = tensors["log"]
+        self._samples[: self.step + 1] = tensors["samples"]
 
 
 def _fingerprint_batch(batch: Batch) -> torch.Tensor:

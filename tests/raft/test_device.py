@@ -13,7 +13,7 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain
-from gdiv.raft import device, pair_maps, training as loop
+from gdiv.raft import checkpoints, device, pair_maps, training as loop
 from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
 from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.loss import sequence_loss, valid_pixels
@@ -112,7 +112,7 @@ class Waits(TorchDispatchMode):
 def test_a_usual_step_reads_no_value_and_makes_no_tensor_from_a_list(preset, tmp_path, monkeypatch):
     # AdamW reads its counters, but keeps them on the CPU.
     monkeypatch.setattr(torch.optim.AdamW, "step", lambda _: None)
-    monkeypatch.setattr(loop, "CHECKPOINT_SECONDS", 1e6)
+    monkeypatch.setattr(checkpoints, "CHECKPOINT_SECONDS", 1e6)
     images, labels = torch.rand(2, 80, 80).numpy(), torch.ones(1, 2, 80, 80).numpy()
     tiles, chain = [Tile(0, 8, 8, 1, "train")], Chain(shifts=3)
     samples = MovingSamples(images, [(0, 1)], labels, tiles, 64, 0, labels[:, 0] > 0, chain, 0, {})

@@ -13,7 +13,7 @@ from small_networks import TINY, MovedTextures, make_network, train
 
 from gdiv import predict_flow
 from gdiv.catalog import Chain
-from gdiv.raft import training as loop
+from gdiv.raft import checkpoints, training as loop
 from gdiv.raft.kept_checkpoint import keep_checkpoint
 from gdiv.raft.loss import sequence_loss, valid_pixels
 from gdiv.raft.paper_network import new_network
@@ -52,7 +52,7 @@ def test_an_interrupted_training_resumes_with_the_same_result(
     path, monkeypatch, seconds, resumed_at
 ):
     """Checkpoints follow the validations and the clock, without changing weights or history."""
-    monkeypatch.setattr(loop, "CHECKPOINT_SECONDS", seconds)
+    monkeypatch.setattr(checkpoints, "CHECKPOINT_SECONDS", seconds)
     validation = MovedTextures(size=32).samples(1)
     learn(Training(make_network(), DRAW, SHORT, path, validation=validation), killed_at=4)
     whole, resumed = (
@@ -168,6 +168,15 @@ def test_a_kept_checkpoint_spares_its_caller_all_steps_but_the_last(path):
     for other in (keep_checkpoint(path, "edited"), path):
         assert learn(Training(make_network(), DRAW, SHORT, other)) == 6
     assert not list(path.parent.iterdir())
+
+
+def test_a_finished_checkpoint_that_gdiv_has_not_written_there_is_kept(path):
+    learn(Training(make_network(), DRAW, SHORT, keep_checkpoint(path, "a")))
+    copy = path.with_name("copy")
+    copy.write_bytes(path.read_bytes())
+    with pytest.warns(UserWarning, match="another run"):
+        assert learn(Training(make_network(), DRAW, SHORT, copy)) == 6
+    assert path.with_name("copy-replaced").read_bytes() == path.read_bytes()
 
 
 @pytest.mark.parametrize("steps", [3, 6, 500])
