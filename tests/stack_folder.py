@@ -5,6 +5,14 @@ import rioxarray  # noqa: F401  (registers .rio)
 import shapely
 from two_layers import make_cube
 
+#: The glacier of `write_folder` in a catalog.
+ENTRY = {
+    "label": "Test", "country": "", "rgi": "none", "bbox": [9.001, 45.9555, 9.0135, 45.9630],
+    "epsg": 32632, "outline": "scenes/outline.geojson", "speed": [0, 80],
+    "season": {"start": "07-01", "end": "09-30"}, "pairing": {"rule": "annual"},
+    "years": {"train": [2020, 2022], "validation": [2020, 2022]},
+}  # fmt: skip
+
 
 def write_folder(folder, **options):
     """Write the scenes of `make_cube`, their orbits and their outline, and return the folder."""

@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 import yaml
 from small_world import write_scenes
-from stack_folder import write_folder
+from stack_folder import ENTRY, write_folder
 from tiny_study import TinyStudy, write_notebook
 
 from gdiv.command import main
@@ -51,20 +51,14 @@ REFUSING = {"added": {"sample"}, "edited": {"sample", "check"}}
 ADDED = ("notes.txt", ".hidden", "draft.ipynb", "thesis.part", "v.tif.aux.xml")
 #: Folders that gdiv uses only while it works.
 TEMPORARY = ("unfinished", "checkpoints", ".blocks/joined", ".mosaic", "replaced/mine")
-ENTRY = {
-    "label": "Test", "country": "", "rgi": "none", "bbox": [9.001, 45.9555, 9.0135, 45.9630],
-    "epsg": 32632, "outline": "scenes/outline.geojson", "speed": [0, 80],
-    "season": {"start": "07-01", "end": "09-30"}, "pairing": {"rule": "annual"},
-    "years": {"train": [2020, 2022], "validation": [2020, 2022]},
-}  # fmt: skip
 #: A cell that publishes a folder of products, as notebook 07 does.
 PRODUCTS = """
 from gdiv.jobs.output_folder import write_outputs
 from gdiv.study.publishing import publishing
 with publishing(study, "products/raft") as replaced:
-    files = {"annual/v.txt": text, "velocity.zarr": lambda path: dataset(text).to_zarr(path, zarr_format=2)}
-    write_outputs(replaced, files, text)
-"""  # noqa: E501
+    store = lambda path: dataset(text).to_zarr(path, zarr_format=2)
+    write_outputs(replaced, {"annual/v.txt": text, "velocity.zarr": store}, text)
+"""
 
 
 def run_groups_here(keys, task, workers, rows, count):

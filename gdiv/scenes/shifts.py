@@ -267,8 +267,8 @@ def _quick_flow(reference: Image, secondary: Image) -> Flow:
     """Displacement in pixels; NaN where the images do not correlate along it."""
     first, second = (np.nan_to_num(quick_contrast(each)) for each in (reference, secondary))
     flow = search_patches(first, second)
-    places = (flow + np.indices(first.shape, np.float32)[::-1]).transpose(1, 2, 0)
-    moved = cv2.remap(second, places, None, cv2.INTER_LINEAR)  # type: ignore[call-overload, unused-ignore]
+    columns, rows = flow + np.indices(first.shape, np.float32)[::-1]
+    moved = cv2.remap(second, columns, rows, cv2.INTER_LINEAR)
     both, own, other = (
         gaussian_blur(each, CELL / 4) for each in (first * moved, first**2, moved**2)
     )

@@ -12,7 +12,7 @@ import xarray as xr
 import yaml
 from damage import truncate
 from stac_server import StacServer
-from stack_folder import write_folder
+from stack_folder import ENTRY, write_folder
 
 from gdiv.base.hashes import measure
 from gdiv.catalog import OWN_CATALOG
@@ -23,12 +23,6 @@ from gdiv.stack import blocks
 
 pytestmark = [pytest.mark.run, pytest.mark.usefixtures("blank_pictures", "in_this_process")]
 
-ENTRY = {
-    "label": "Test", "country": "", "rgi": "none", "bbox": [9.001, 45.9555, 9.0135, 45.9630],
-    "epsg": 32632, "outline": "scenes/outline.geojson", "speed": [0, 80],
-    "season": {"start": "07-01", "end": "09-30"}, "pairing": {"rule": "annual"},
-    "years": {"train": [2020, 2022], "validation": [2020, 2022]},
-}  # fmt: skip
 GLACIER = Path("region/test")
 
 
