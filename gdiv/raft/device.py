@@ -19,6 +19,8 @@ DEVICE_VARIABLE = "GDIV_DEVICE"
 TRIAL_SIDE = 64
 #: Share of the free memory of a GPU that the scenes and labels of one glacier may take.
 DATA_SHARE = 0.25
+#: Channels of the first layer from which a RAFT trains faster on a CPU with its channels first.
+MANY_CHANNELS = 64
 _MPS = RLock()
 
 
@@ -70,6 +72,14 @@ def copy_to_fastest_device[Module: torch.nn.Module](network: Module) -> Module:
     """Copy a network for one thread; one on the CPU goes to the device of `choose_device`."""
     own = copy_network(network)
     return own.to(choose_device()) if find_device(own).type == "cpu" else own
+
+
+def move_for_training(network: torch.nn.Module, device: str) -> None:
+    """Move a network to a device, in the order of memory in which it trains fastest there."""
+    network.to(device)
+    if isinstance(network, Raft) and network.config.narrow >= MANY_CHANNELS:
+        is_cpu = torch.device(device).type == "cpu"
+        network.to(memory_format=torch.contiguous_format if is_cpu else torch.channels_last)
 
 
 @cache  # every pair that is matched asks again

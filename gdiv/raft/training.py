@@ -33,7 +33,7 @@ from gdiv.base.errors import FixableError
 from gdiv.raft import checkpoints
 from gdiv.raft.any_network import name_layers
 from gdiv.raft.batches import Batch, Batches, Draw, check_batches
-from gdiv.raft.device import choose_device, one_thread, supports_bfloat16
+from gdiv.raft.device import choose_device, move_for_training, one_thread, supports_bfloat16
 from gdiv.raft.forward_pass import ForwardPass
 from gdiv.raft.joint_network import JointRaft
 from gdiv.raft.optimiser import Muon
@@ -166,7 +166,8 @@ class Training:
 
         self._initial_weights = deepcopy(network.float().cpu().state_dict())
         self._initial_generators = checkpoints.copy_generators(self._device)
-        self.network = network.to(self._device)
+        self.network = network
+        move_for_training(network, self._device)
         bfloat16 = config.bf16 and supports_bfloat16(self._device)
         self._forward = ForwardPass(self.network, self._device, bfloat16)
         self._start()
