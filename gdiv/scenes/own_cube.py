@@ -74,6 +74,8 @@ NOT_AN_IMAGE = re.compile(
 )
 #: Texts that stand for an unknown orbit.
 UNKNOWN = ("", "unknown", "none", "nan", "<na>")
+#: Attribute of a ``glacier`` that is only the extent of the data, because no outline was given.
+FROM_DATA = "from_data"
 HOW_TO_MAKE = "make one with gdiv.open_stack(folder, outline=file)"
 
 
@@ -102,6 +104,7 @@ def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -
     if "glacier" not in standard:
         seen = standard.reflectance.notnull().any(("scene", "band")).compute()
         standard["glacier"] = seen & ~standard.stable if "stable" in standard else seen
+        standard.glacier.attrs[FROM_DATA] = "true"
         if seen.any() and not standard.glacier.any():
             raise InputError("the stable ground covers all pixels; leave the moving area out of it")
     if not standard.glacier.any():

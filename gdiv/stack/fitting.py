@@ -44,6 +44,8 @@ class Settings:
     #: Masks part the ice from the ground. Else any place without motion may be rock, and counts
     #: fully.
     has_masks: bool = True
+    #: The ice is given by an outline, and not by the extent of the data.
+    has_outline: bool = True
     #: Registration of a pair whose block has too little ground of its own.
     known_shift: KnownShift | None = None
     #: Each block hands out its registered scenes, from which RAFT learns.
@@ -110,7 +112,7 @@ class Stack:
     @cached_property
     def valley(self) -> Valley:
         """The shape of the ice before its flow is known, with walls on all sides."""
-        return find_valley(self.cells, self.scenes.spacing)
+        return find_valley(self.cells, self.scenes.spacing, self.settings.has_outline)
 
     def span_of(self, pair: Pair) -> Span:
         """Name the earlier and the later season of a pair."""

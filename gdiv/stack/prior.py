@@ -15,7 +15,7 @@ import numpy as np
 from scipy import ndimage, sparse
 
 from gdiv.pixels.arrays import Image, Mask
-from gdiv.pixels.cells import CELL, ICE, Cells, Numbers, Zones, coarsen, distance_from
+from gdiv.pixels.cells import CELL, GROUND, ICE, Cells, Numbers, Zones, coarsen, distance_from
 from gdiv.pixels.contrast import gaussian_blur
 from gdiv.pixels.equations import Equations
 
@@ -47,6 +47,7 @@ class Valley(NamedTuple):
     normal: Image  # (cells, 2); unit vector out of the ice
     pixel_profile: Image  # (H, W)
     rim: Image  # 1 at the margin, 0 beyond the reach of its retreat
+    walls: Mask  # (H, W); pixels that hold the ice back
 
     def steepness(self) -> Image:
         """Compute the change of the profile per pixel across the valley, relative to its value."""
@@ -54,9 +55,12 @@ class Valley(NamedTuple):
         return (1 - SLIP) * GLEN * across ** (GLEN - 1) / (self.half_width * self.profile)
 
 
-def find_valley(cells: Cells, spacing: float) -> Valley:
-    """Describe the ice with a wall on all sides; the frame is no margin."""
-    continued = _continue_into_frame(cells.pixels)
+def find_valley(cells: Cells, spacing: float, has_outline: bool = True) -> Valley:
+    """Describe the ice with a wall on all sides; the frame is no margin.
+
+    Without an outline, only stable ground is a wall, since the ice may go on where the data end.
+    """
+    continued = _continue_into_frame(cells.pixels) if has_outline else cells.pixels != GROUND
     depth = np.minimum(distance_from(~continued), 1e3)
     down, right = np.gradient(
         gaussian_blur(coarsen(depth - distance_from(continued), CELL), OUTLINE_WINDOW / CELL)
@@ -66,7 +70,7 @@ def find_valley(cells: Cells, spacing: float) -> Valley:
     half_width, profile = _between_walls(cells, ~continued, spacing)
     reach = np.minimum(RIM / spacing, RIM_PART * half_width)
     rim = (2 - 2 * cells.average(depth) / (1.3 * reach)).clip(0, 1) * cells.ice
-    return Valley(half_width, cells.average(profile), normal, profile, rim)
+    return Valley(half_width, cells.average(profile), normal, profile, rim, ~continued)
 
 
 def open_fronts(valley: Valley, cells: Cells, spacing: float, motion: Image) -> Valley:
@@ -79,10 +83,10 @@ def open_fronts(valley: Valley, cells: Cells, spacing: float, motion: Image) -> 
     nearest = ndimage.distance_transform_edt(cells.zones != ICE, return_indices=True)[1]
     beyond_front = cells.to_grid(is_front)[*nearest].repeat(CELL, 0).repeat(CELL, 1)
     height, width = cells.pixels.shape
-    walls = ~(_continue_into_frame(cells.pixels) | beyond_front[:height, :width])
+    walls = valley.walls & ~beyond_front[:height, :width]
     half_width, profile = _between_walls(cells, walls, spacing)
     return valley._replace(
-        half_width=half_width, profile=cells.average(profile), pixel_profile=profile
+        half_width=half_width, profile=cells.average(profile), pixel_profile=profile, walls=walls
     )
 
 

@@ -1,6 +1,7 @@
 """Velocity of a glacier from all scenes of a cube, with errors, flags and years."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -25,7 +26,7 @@ from gdiv.pixels.arrays import Window, meet, whole_of
 from gdiv.pixels.contrast import describe_weights
 from gdiv.scenes.dates import name_seasons
 from gdiv.scenes.grid import with_crs
-from gdiv.scenes.own_cube import restore_order, standardise_cube
+from gdiv.scenes.own_cube import FROM_DATA, restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
 from gdiv.scenes.rasters import SYNTHETIC_MARK
 from gdiv.scenes.sensors import find_band
@@ -268,7 +269,7 @@ def describe_problem(
         orbits=cube.orbit.values,
         spacing=spacing,
         limit=limit,
-        settings=settings or Settings(),
+        settings=replace(settings or Settings(), has_outline=FROM_DATA not in cube.glacier.attrs),
         first=(dates[0].dayofyear - 1) / DAYS_PER_YEAR,
         terrains=cube.terrain.values,
         infrared=infrared - 1 if infrared else None,

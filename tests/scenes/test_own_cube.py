@@ -134,6 +134,22 @@ def test_other_grids_give_the_velocity_on_the_ground(name):
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("gap", ["border", "swath", "hole"])
+@pytest.mark.parametrize("solve", [gdiv.velocity_from_pair, gdiv.velocity_from_stack])
+def test_without_an_outline_the_ice_does_not_slow_where_the_data_end(gap, solve):
+    rows, columns = np.indices(GRID.shape.yx)
+    void = {
+        "border": (rows < 3) | (columns < 3),
+        "swath": rows + 2 * columns < 90,
+        "hole": np.hypot(rows - 48, columns - 48) < 12,
+    }[gap]
+    whole, cut = (solve(images(each)) for each in (NUMBERS, np.where(void, np.nan, NUMBERS)))
+    assert np.array_equal(cut.v.isnull(), void)
+    assert abs(cut.v - whole.v).quantile(0.95) < 1.5
+
+
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:resampled")
 def test_a_lazy_cube_is_resampled_lazily_in_blocks_without_seams(monkeypatch):
     given = on_grid(OTHER_GRIDS["degrees"])
