@@ -144,6 +144,16 @@ def _find_network_fault(error: BaseException | None) -> str:
     return ""
 
 
+def list_causes(error: BaseException) -> list[BaseException]:
+    """List an error and its causes; a lack of memory that a library has wrapped is raised again."""
+    causes = [error]
+    while cause := causes[-1].__cause__:
+        if "Memory" in type(cause).__name__:  # of NumPy or of GDAL
+            raise MemoryError from None
+        causes.append(cause)
+    return causes
+
+
 def not_writable(folder: Path, error: OSError) -> StudyError:
     """Make the error for a folder without write permission."""
     return StudyError(

@@ -11,7 +11,7 @@ from contextlib import suppress
 
 import click
 
-from gdiv.base.errors import FixableError, redacted
+from gdiv.base.errors import FixableError, list_causes, redacted
 from gdiv.base.installation import OWN_CATALOG, environment, has_address_cap
 from gdiv.command.commands import gdiv_command
 
@@ -69,6 +69,9 @@ def _invoke(context: click.Context, words: list[str]) -> None:
         with environment(**variables), context, suppress(click.exceptions.Exit):  # after the help
             gdiv_command.parse_args(context, words)
             gdiv_command.invoke(context)
+    except (RuntimeError, OSError) as error:
+        list_causes(error)  # any read of a lazy cube can hide a MemoryError in this way
+        raise
     finally:
         warnings.formatwarning = usual_format
         print(end="", flush=True)  # unlike sys.stdout.flush, also where stdout is closed

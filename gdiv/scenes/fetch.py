@@ -22,7 +22,7 @@ from numcodecs import Blosc
 from odc.geo.geobox import GeoBox
 from rasterio.io import DatasetReader
 
-from gdiv.base.errors import FixableError, short_message
+from gdiv.base.errors import FixableError, list_causes, short_message
 from gdiv.base.files import cache_folder, hash_parts
 from gdiv.base.safe_writing import replacing
 from gdiv.pixels.arrays import Image, Mask, Window, shape_of
@@ -33,7 +33,6 @@ from gdiv.scenes.load import (
     File,
     bucket_options,
     describe_access,
-    list_causes,
     read_numbers,
     request_numbers,
     sign_link,

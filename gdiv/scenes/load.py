@@ -51,6 +51,7 @@ from gdiv.base.errors import (
     InputError,
     SceneError,
     UnreachableError,
+    list_causes,
     redacted,
     requires,
     short_message,
@@ -402,16 +403,6 @@ def _read_chunks(
     lazy = read_numbers([file], grid, CHUNK, options).to_delayed(optimize_graph=False)[0]
     parts = compute(*(lazy[chunk] for chunk in chunks), scheduler="synchronous")
     return [part[0] for part in parts]
-
-
-def list_causes(error: BaseException) -> list[BaseException]:
-    """List an error of stackstac and its causes; a lack of memory is raised again."""
-    causes = [error]
-    while cause := causes[-1].__cause__:
-        if "Memory" in type(cause).__name__:  # of NumPy or of GDAL
-            raise MemoryError from None
-        causes.append(cause)
-    return causes
 
 
 def _probe(url: str) -> str:

@@ -267,3 +267,12 @@ def test_a_search_states_the_costs_of_a_run(tiny, capsys):
     text = capsys.readouterr().out
     assert "(2020: 1, 2021: 1)" in text and "training: 20,000 steps" in text
     assert main(["search", "synthetic"]) == 1 and "nothing to search" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("wrapper", [RuntimeError, OSError])
+def test_a_lack_of_memory_is_named_also_if_a_library_has_wrapped_it(wrapper, monkeypatch, capsys):
+    def read(**_):
+        raise wrapper("Error reading Window") from MemoryError("cannot allocate 524288 bytes")
+
+    monkeypatch.setattr("gdiv.jobs.samples.provide_sample", read)
+    assert main(["sample"]) == 1 and "memory" in capsys.readouterr().err
