@@ -129,8 +129,8 @@ def tidy_cell(cell):
 
 def link_notebooks(app, name, source):
     """Link to the executed notebooks, which are copied beside the pages, not to the stored ones."""
-    if "/" not in name:
-        source[0] = source[0].replace("](../notebooks/", "](notebooks/")
+    if name.rpartition("/")[0] in ("", "howto"):
+        source[0] = source[0].replace("../notebooks/", "notebooks/")
     source[0] = source[0].replace("../results/published/notebooks/", "notebooks/")
 
 

@@ -71,10 +71,11 @@ def test_a_plan_and_bad_input_fetch_and_write_nothing(patagonia, tmp_path, capsy
         "--stakes absent.csv": "do not exist",
         "--unstable absent.gpkg": "could not be read",
     }
-    command = ["glacier", "Glaciar", "Nirre", "--years", "2020", "2022", "-o", "out"]
-    assert main([*command, "--plan"]) == 0
+    command, years = ["glacier", "Glaciar", "Nirre", "-o", "out"], ["--years", "2020", "2022"]
+    assert main([*command, *years, "--plan"]) == 0
     for options, message in faults.items():
-        assert main([*command, *options.split()]) == 1
+        others = [] if "--years" in options else years  # an option may not be repeated
+        assert main([*command, *others, *options.split()]) == 1
         error = capsys.readouterr().err
         assert message in error and error.count("\n") == 1
     assert not (tmp_path / "out").exists() and not list(tmp_path.glob("cache/gdiv/scenes/*"))
