@@ -1,6 +1,6 @@
 """Score joint RAFTs on glaciers that they have not seen, beside the stack and the control.
 
-``python bench/transfer.py`` trains with two seeds on seven Swiss glaciers, which takes about 15
+``python bench/transfer.py`` trains with two seeds on seven Swiss glaciers, which takes about ten
 core-minutes. With files of weights as arguments, it scores these instead. No network may have
 learned on the Rhone Glacier or on Ischmeer. Flagged vectors count too.
 """
