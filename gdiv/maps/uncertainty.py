@@ -34,6 +34,7 @@ UNLIKELY = 0.002
 PEAK = 1.5
 #: Change over the mean speed with which a line ends just above zero.
 LARGEST_CHANGE = 1.9
+TOO_FAINT = "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
 
 
 def speed_error(velocity: xr.Dataset) -> xr.DataArray:
@@ -125,6 +126,12 @@ class Change(NamedTuple):
     significant: bool
     unseen: float  # largest steady change over the record that agrees with no significant one
     change: str  # in words
+
+    def unless_faint(self, is_faint: bool) -> "Change":
+        """Withhold the trend and its bound if the years mostly repeat the prior of the stack."""
+        if self.significant or not is_faint:
+            return self
+        return Change(np.nan, np.nan, False, np.nan, TOO_FAINT)
 
 
 def middle_years(start: Any, end: Any) -> Series:

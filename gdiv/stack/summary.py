@@ -19,7 +19,6 @@ from gdiv.stack.assessment import FOLDS
 
 #: Part of the ice with a trend beyond three sigma from which it is mentioned; chance gives 0.3 %.
 PARTS = 0.05
-TOO_FAINT = "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
 
 #: Attributes that a summary repeats, unless they are missing or empty.
 SCENES = ("date_start", "date_end", PART_OF_YEAR, "matcher", "bands", "pairs")
@@ -63,8 +62,7 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float, area: float
         pd.DataFrame(dates | {"value": means.speed, "change_error": change_errors})
     )
     scores = (velocity.v_trend / velocity.v_trend_error).values[trusted]
-    if len(years) > 1 and not (np.isfinite(scores).any() or change.significant):
-        change = change._replace(trend=np.nan, trend_error=np.nan, change=TOO_FAINT)
+    change = change.unless_faint(len(years) > 1 and not np.isfinite(scores).any())
 
     # 3. Compare summer with winter.
     cycle = relative_to_speed(velocity.v_seasonal.values[trusted], speed)

@@ -49,6 +49,15 @@ def test_two_summers_give_no_trend():
     assert velocity.v_trend.isnull().all() and "cannot show a trend" in velocity.change
 
 
+def test_a_series_states_no_bound_on_a_trend_that_the_stack_cannot_show():
+    with pytest.warns(UserWarning, match="more years"):
+        velocity = solve(speed=0.7, summers=3, scenes=2)
+    assert velocity.v_trend.isnull().all() and "too slow" in velocity.change
+    series = velocity.gdiv.series()
+    assert series.value.notna().all() and (series.change == velocity.change).all()
+    assert series[["trend", "trend_error", "unseen"]].isna().all(axis=None)
+
+
 def test_dead_ice_inside_the_outline_reads_as_slow():
     tongue = Tongue(snow=0, dead=0.25)
     cube = tongue.render()
