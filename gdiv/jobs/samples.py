@@ -16,8 +16,8 @@ def itemise_folder(folder: Path, bands: str, aligned: bool) -> None:
     file = write_items(listed.root, scenes, aligned)
     print(
         f"wrote {file}\n"
-        f"next: gdiv run GLACIER --source {file}  for a glacier of the catalog, or\n"
-        f"      gdiv run --scenes {listed.root} --outline FILE  for any other glacier"
+        f"next: gdiv stack {_quote(folder)} --outline FILE  to map the glacier, or\n"
+        f"      gdiv run --scenes {_quote(folder)} --outline FILE  to run the notebooks on it"
     )
 
 
