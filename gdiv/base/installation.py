@@ -11,7 +11,7 @@ from importlib.metadata import PackageNotFoundError, version
 from importlib.util import find_spec
 from pathlib import Path
 
-__version__ = "1.0.0"
+__version__ = "1.1.0"
 #: Folder of the package.
 PACKAGE = Path(__file__).parents[1]
 #: Environment variable with the path of the user's catalog, inherited by the notebooks' kernels.
