@@ -63,11 +63,9 @@ ROWS = {
 ANSWER = (
     "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice is "
     "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** from 2015 to "
-    "2018. This uncertainty is one standard error. It includes a possible bias of all velocities, "
-    "because these images were cropped to the glacier and cannot be aligned on the surrounding "
-    "rock. Some unflagged "
-    "velocities are still very uncertain. If we also require an uncertainty below half the speed, "
-    "{precise:.0f} % of the glacier remains."
+    "2018. This uncertainty is one standard error. It also covers errors that are shared by the "
+    "whole map. Some unflagged velocities are still very uncertain. If we also require an "
+    "uncertainty below half the speed, {precise:.0f} % of the glacier remains."
 )
 NO_BADGES = (
     "The notebooks also run in "
