@@ -62,10 +62,9 @@ ROWS = {
 }
 ANSWER = (
     "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice is "
-    "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** from 2015 to "
-    "2018. This uncertainty is one standard error. It also covers errors that are shared by the "
-    "whole map. Some unflagged velocities are still very uncertain. If we also require an "
-    "uncertainty below half the speed, {precise:.0f} % of the glacier remains."
+    "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** (one standard "
+    "error) from 2015 to 2018. Single pixels can be much less certain than this mean. On "
+    "{precise:.0f} % of the glacier, the pixels are unflagged and have an uncertainty below 50 %."
 )
 NO_BADGES = (
     "The notebooks also run in "
