@@ -63,8 +63,9 @@ ROWS = {
 ANSWER = (
     "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice is "
     "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** (one standard "
-    "error) from 2015 to 2018. Single pixels can be much less certain than this mean. On "
-    "{precise:.0f} % of the glacier, the pixels are unflagged and have an uncertainty below 50 %."
+    "error) from 2015 to 2018. Single pixels can be much less certain than this mean. If we "
+    "keep only the unflagged pixels whose uncertainty is less than half their speed, "
+    "{precise:.0f} % of the glacier remains."
 )
 NO_BADGES = (
     "The notebooks also run in "
