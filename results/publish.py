@@ -56,7 +56,7 @@ ROWS = {
     "paper-horn-schunck": "Horn-Schunck on single pairs, as in the paper",
     "paper-raft": "RAFT on single pairs, as in the paper but smaller",
     "autorift": "autoRIFT on the mean image of each summer",
-    "untrained": "hand-tuned baseline for the joint RAFT",
+    "untrained": "joint RAFT without training, tuned by hand",
     "joint-raft": "joint RAFT",
     "stack": "**the stack**",
 }
