@@ -114,7 +114,7 @@ class Periods:
         """Average the periods that were measured, by their lengths."""
         periods = self.history(block).periods
         lengths = [
-            np.ptp(self.timeline.ends(span)) * (each.pairs[block.cells.ice].any() + 1e-9)
+            np.ptp(self.timeline.ends(span)) * (each.is_seen + 1e-9)
             for span, each in periods.items()
         ]
         return np.average([values(each) for each in periods.values()], 0, lengths)

@@ -58,6 +58,7 @@ class Period(NamedTuple):
     parallax: float  # false motion between unknown orbits
     mean_error: float  # of the speed factor of all ice
     pairs: Image  # number of those that measure it
+    is_seen: bool  # on any of the ice; only such periods enter the mean
     measured: Mask  # by the search for events
     surging: Mask  # an event, or far faster than the other periods
     doubted: Mask  # its pairs do not show its motion
@@ -95,7 +96,10 @@ def trace_history(
     nothing = np.zeros(state.stack.cells.count, np.float32)
     calm = Event(np.zeros_like(state.velocity), nothing, nothing > 0, nothing > 0)
     pairs = [_count_pairs(span, counts) + nothing for span in spans]
-    seen = np.array([each[state.stack.cells.ice].any() for each in pairs]) + 1e-9
+    # A year across a change of the terrain model has pairs within its summers, but is extrapolated.
+    is_tied = np.array([span in state.stack.tied_spans for span in spans])
+    is_seen = np.array([each[state.stack.cells.ice].any() for each in pairs]) & ~is_tied
+    seen = is_seen + 1e-9
     speed_factors = np.array([timeline.speed_factors(span) for span in spans])
     changes = speed_factors - np.average(speed_factors, 0, seen)
     total_speed = np.hypot(*state.velocity[state.stack.cells.ice].T).sum() + 1e-9
@@ -108,7 +112,7 @@ def trace_history(
     shown = support.fitted > STATING.expected
     is_known = shown | (speed * state.stack.interval < STAYING.motion)
     periods = {}
-    for span, own, change, count in zip(spans, speed_factors, changes, pairs, strict=True):
+    for n, (span, own, change) in enumerate(zip(spans, speed_factors, changes, strict=True)):
         event = events.get(span, calm)
         factor = (1 + speed_factor.amounts @ own).clip(0).astype(np.float32)
         # On fast ice, an event of a pixel or two only corrects the speed factor.
@@ -126,7 +130,8 @@ def trace_history(
             mean_error=float(
                 np.hypot(speed_factor.error_of_mean(change), event.error.sum() / total_speed)
             ),
-            pairs=count,
+            pairs=pairs[n],
+            is_seen=bool(is_seen[n]),
             measured=event.measured,
             surging=is_known & (departs | is_faster & shown),
             doubted=(event.doubted | _is_missed(state, support, span)) & ~event.measured,

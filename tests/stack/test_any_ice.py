@@ -226,6 +226,16 @@ def test_a_new_terrain_model_is_no_motion_and_its_year_is_flagged():
     assert flagged == pytest.approx([0, 1, 0], abs=0.15)
 
 
+def test_a_year_that_a_new_terrain_model_hides_stays_out_of_the_mean():
+    cube = Tongue(snow=0, speed=2, summers=3, scenes=9).render()
+    is_new = cube.time.dt.year.values == 2019
+    cube.coords["s2:processing_baseline"] = "scene", np.where(is_new, "03.01", "02.14")
+    with pytest.warns(UserWarning, match="changes in 2019"):
+        velocity = gdiv.velocity_from_stack(cube)
+    measured = gdiv.annual_velocity(velocity).sel(year=2018)
+    assert float(abs(velocity.v - measured.v).where(cube.glacier).max()) < 0.01
+
+
 def test_a_new_terrain_model_does_not_hide_that_each_summer_has_its_own_orbit():
     cube = make_cube(masked=False)
     year = cube.time.dt.year
