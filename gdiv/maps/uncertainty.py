@@ -34,6 +34,7 @@ UNLIKELY = 0.002
 PEAK = 1.5
 #: Change over the mean speed with which a line ends just above zero.
 LARGEST_CHANGE = 1.9
+#: Value of the stored attribute ``change`` by which a series recognises a faint stack.
 TOO_FAINT = "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
 
 

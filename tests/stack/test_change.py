@@ -53,9 +53,12 @@ def test_a_series_states_no_bound_on_a_trend_that_the_stack_cannot_show():
     with pytest.warns(UserWarning, match="more years"):
         velocity = solve(speed=0.7, summers=3, scenes=2)
     assert velocity.v_trend.isnull().all() and "too slow" in velocity.change
-    series = velocity.gdiv.series()
-    assert series.value.notna().all() and (series.change == velocity.change).all()
-    assert series[["trend", "trend_error", "unseen"]].isna().all(axis=None)
+    # Stores of format 4 hold this verdict, and must be recognised even if gdiv rewords it.
+    stored = "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
+    for each in (velocity, velocity.assign_attrs(change=stored)):
+        series = each.gdiv.series()
+        assert series.value.notna().all() and (series.change == velocity.change).all()
+        assert series[["trend", "trend_error", "unseen"]].isna().all(axis=None)
 
 
 def test_dead_ice_inside_the_outline_reads_as_slow():
