@@ -63,9 +63,8 @@ ROWS = {
 ANSWER = (
     "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice is "
     "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** (one standard "
-    "error) from 2015 to 2018. Single pixels can be much less certain than this mean. If we "
-    "keep only the unflagged pixels whose uncertainty is less than half their speed, "
-    "{precise:.0f} % of the glacier remains."
+    "error) from 2015 to 2018. Single pixels are less certain than this mean: only "
+    "{precise:.0f} % of the ice is unflagged and also has an uncertainty below half of its speed."
 )
 NO_BADGES = (
     "The notebooks also run in "
