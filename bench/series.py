@@ -1,6 +1,6 @@
 """Check the errors of `velocity.gdiv.series` on synthetic ice that is steady, slows or surges.
 
-``python bench/series.py`` takes about seven minutes of one core; ``python bench/series.py 24`` uses
+``python bench/series.py`` takes about 20 minutes of one core; ``python bench/series.py 24`` uses
 fewer tongues. No setting was chosen on these seeds.
 """
 
