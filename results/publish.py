@@ -63,9 +63,8 @@ ROWS = {
 ANSWER = (
     "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice is "
     "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** (one standard "
-    "error) from 2015 to 2018. Single pixels are less certain than this mean. If we also "
-    "require an uncertainty below half the speed, the usable part of the glacier drops from "
-    "{share:.0f} to {precise:.0f} %."
+    "error) from 2015 to 2018. Single pixels are less certain than this mean. Only "
+    "{precise:.0f} % of the ice has no flag and an uncertainty below half its speed."
 )
 NO_BADGES = (
     "The notebooks also run in "
