@@ -13,15 +13,22 @@ from typing import Any
 import pandas as pd
 import xarray as xr
 from methods import COMPOSITES
-from scoring import choose_rhone_scenes, fill_gaps, print_table
+from scoring import choose_rhone_scenes, fill_gaps, mean_with_interval, print_table
 
 import gdiv
+from gdiv.checks.map_scores import compare_with_sites
 from gdiv.study.study import Study
 
 RUNS = Path("runs")
 #: The scenes of `make real`. Its outline and surveys lie beside them.
 ITEMS = RUNS / "real-scenes" / "sentinel-2-l1c" / "items.json"
 MAPS = ("paper-horn-schunck", "paper-raft", "untrained", "joint-raft", "stack")
+#: Each network, and a map that it should improve on.
+RIVALS = (
+    ("paper-raft", "paper-horn-schunck"),
+    ("joint-raft", "stack"),
+    ("joint-raft", "untrained"),
+)
 LAST_NOTEBOOK = "notebooks/06_raft_on_all_pairs.ipynb"
 Items = list[dict[str, Any]]
 
@@ -71,6 +78,19 @@ def score_choice(name: str, cube: xr.Dataset) -> pd.DataFrame:
     return gdiv.score_maps(study, maps)
 
 
+def print_gains(study: Study) -> None:
+    """Print how much smaller the error of each network is than its rival's, site by site."""
+    errors = {}
+    for name in MAPS:
+        velocity = study.open(name)[["vx", "vy"]].load().fillna(0)
+        errors[name] = compare_with_sites(velocity, study.sites(), study.glacier.crs).residual
+    gains = {
+        f"{network} over {rival}": mean_with_interval(errors[rival] - errors[network])
+        for network, rival in RIVALS
+    }
+    print_table("Gain at GPS with all scenes, m/yr", pd.Series(gains).to_frame("gain"))
+
+
 def main() -> None:
     """Score all choices."""
     scores = {name: score_choice(name, cube) for name, cube in choose_rhone_scenes().items()}
@@ -78,6 +98,7 @@ def main() -> None:
     table.round(6).to_csv(RUNS / "choices.csv")
     errors = {name: each.at_stakes for name, each in scores.items()}
     print_table("Error at GPS, m/yr", pd.DataFrame(errors))
+    print_gains(run_choice("all"))
 
 
 if __name__ == "__main__":
