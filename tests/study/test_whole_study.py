@@ -208,9 +208,29 @@ def test_the_manual_trains_scores_and_stores_torchvisions_raft(copy, tmp_path, m
     assert loaded is not trained and flow.any() and (gdiv.predict_flow(loaded, *pair) == flow).all()
 
 
-def test_the_experiments_score_each_variant_with_each_seed(copy):
-    parameters = {"seeds": 2, "steps": 2, "joint_steps": 2}
-    gdiv.run_study("synthetic", "smoke", "", copy, "08", parameters)
+#: Notes the step at which each training begins, and stops the first run at its third training.
+INTERRUPTED = """def train(training, loss):
+    with open({log!r}, "a") as file:
+        print(training.step, file=file)
+    assert np.loadtxt({log!r}).size != 3, "interrupted"
+"""
+
+
+def test_the_experiments_resume_and_score_each_variant_with_each_seed(copy, tmp_path):
+    mine, log = shutil.copytree(ROOT / "notebooks", tmp_path / "mine"), tmp_path / "steps"
+    (path,) = mine.glob("08_*.ipynb")
+    notebook = nbformat.read(path, 4)
+    for cell in notebook.cells:
+        head = INTERRUPTED.format(log=str(log))
+        cell.source = cell.source.replace("def train(training, loss):\n", head)
+    nbformat.write(notebook, path)
+
+    given = "synthetic", "smoke", "", copy, "08", {"seeds": 2, "steps": 2, "joint_steps": 2}
+    with pytest.raises(StudyError, match="interrupted"):
+        gdiv.run_study(*given, notebooks=mine)
+    gdiv.run_study(*given, notebooks=mine)
+    assert log.read_text().split()[3:6] == ["1", "1", "0"], "only the last step is repeated"
+    assert not list(copy.glob("checkpoints/*"))
     runs = pd.read_csv(copy / "data" / "experiments.csv")
     trained = runs[runs.variant.isin(["labels", "divergence", "no labels"])]
     assert len(trained) == 12 and trained.rmse.notna().all()
