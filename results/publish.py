@@ -63,8 +63,8 @@ ROWS = {
 ANSWER = (
     "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice is "
     "unflagged. This ice moved at a mean speed of **{speed:.1f} ± {error:.1f} m/yr** (one standard "
-    "error) from 2015 to 2018. Single pixels are less certain than this mean. Only "
-    "{precise:.0f} % of the ice has no flag and an uncertainty below half its speed."
+    "error) from 2015 to 2018. Single pixels are less certain than this mean. At "
+    "{rough:.0f} % of the unflagged pixels, the uncertainty exceeds half the speed."
 )
 NO_BADGES = (
     "The notebooks also run in "
@@ -228,8 +228,7 @@ def state_answer(claims: Mapping[str, Any]) -> str:
     """Name the recommended map with its mean speed, as the study has done."""
     names = ("share", "speed", "error", "rough")
     share, speed, error, rough = (claims[f"answer.{name}"]["value"] for name in names)
-    precise = share * (1 - rough)
-    return ANSWER.format(share=100 * share, speed=speed, error=error, precise=100 * precise)
+    return ANSWER.format(share=100 * share, speed=speed, error=error, rough=100 * rough)
 
 
 def tabulate_errors(choices: pd.DataFrame) -> str:
