@@ -56,14 +56,14 @@ ROWS = {
     "paper-horn-schunck": "Horn-Schunck on single pairs, as in the paper",
     "paper-raft": "RAFT on single pairs, as in the paper but smaller",
     "autorift": "autoRIFT on the mean image of each summer",
-    "untrained": "joint RAFT with hand-set weights instead of training",
+    "untrained": "joint RAFT without training, tuned by hand",
     "joint-raft": "joint RAFT",
     "stack": "**the stack**",
 }
 ANSWER = (
-    "**The stack gives the recommended map.** On the Rhone Glacier, the images confirm its "
-    "velocities on {share:.0f} % of the ice, and the rest is flagged. The unflagged ice moved at a "
-    "mean speed of **{speed:.1f} ± {error:.1f} m/yr** (one standard error) from 2015 to 2018. "
+    "**The stack gives the recommended map.** On the Rhone Glacier, {share:.0f} % of the ice has "
+    "a velocity that is not flagged as unreliable. This ice moved at a mean speed of "
+    "**{speed:.1f} ± {error:.1f} m/yr** (one standard error) from 2015 to 2018. "
     "Single pixels are less certain than this mean. At {rough:.0f} % of the unflagged pixels, the "
     "uncertainty exceeds half the speed."
 )
