@@ -16,7 +16,6 @@ from methods import COMPOSITES
 from scoring import choose_rhone_scenes, fill_gaps, mean_with_interval, print_table
 
 import gdiv
-from gdiv.checks.map_scores import compare_with_sites
 from gdiv.study.study import Study
 
 RUNS = Path("runs")
@@ -80,10 +79,10 @@ def score_choice(name: str, cube: xr.Dataset) -> pd.DataFrame:
 
 def print_gains(study: Study) -> None:
     """Print how much smaller the error of each network is than its rival's, site by site."""
-    errors = {}
+    sites, errors = study.sites(), {}
     for name in MAPS:
         velocity = study.open(name)[["vx", "vy"]].load().fillna(0)
-        errors[name] = compare_with_sites(velocity, study.sites(), study.glacier.crs).residual
+        errors[name] = gdiv.compare_with_sites(velocity, sites, study.glacier.crs).residual
     gains = {
         f"{network} over {rival}": mean_with_interval(errors[rival] - errors[network])
         for network, rival in RIVALS
