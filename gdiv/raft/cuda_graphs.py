@@ -6,6 +6,7 @@ depends on nothing but the shapes of its inputs. On other devices, the code is s
 """
 
 import gc
+import os
 from collections.abc import Callable, Hashable, Sequence
 from typing import Any
 
@@ -14,10 +15,21 @@ from torch import Tensor
 
 #: Number of graphs that are kept of one computation, since each holds its own memory.
 MAX_GRAPHS = 4
+#: Environment variable that switches the graphs off if it is "0".
+GRAPHS_VARIABLE = "GDIV_CUDA_GRAPHS"
 
 type Tensors = Sequence[Tensor]
 #: Computes the flows of a network from its weights, by name, and the tensors of a batch.
 type Forward = Callable[[dict[str, Tensor], Tensors], Tensors]
+
+
+def may_replay(tensor: Tensor) -> bool:
+    """Check whether graphs may be used now, on the device of a tensor.
+
+    PyTorch's anomaly detection reads every gradient on the CPU, which a recording forbids.
+    """
+    is_switched_off = os.environ.get(GRAPHS_VARIABLE) == "0"
+    return tensor.is_cuda and not is_switched_off and not torch.is_anomaly_enabled()
 
 
 class Replayed:
@@ -29,16 +41,19 @@ class Replayed:
 
     def __call__(self, inputs: Tensors) -> Tensors:
         """Compute the function."""
-        key = tuple(each.shape for each in inputs)
+        device = inputs[0].device
+        key = device, *(each.shape for each in inputs)
+        has_room = key in self._graphs or len(self._graphs) < MAX_GRAPHS
+        if not (has_room and may_replay(inputs[0])):
+            return self._function(inputs)
         if key not in self._graphs:
-            if not inputs[0].is_cuda or len(self._graphs) == MAX_GRAPHS:
-                return self._function(inputs)
             fixed: Tensors = [each.clone() for each in inputs]
-            _warm_up(lambda: self._function(fixed))
-            self._graphs[key] = fixed, *_record(lambda: self._function(fixed))
+            stream = torch.cuda.Stream(device)
+            _warm_up(lambda: self._function(fixed), stream)
+            self._graphs[key] = fixed, *_record(lambda: self._function(fixed), stream)
         fixed, graph, results = self._graphs[key]
         torch._foreach_copy_(list(fixed), list(inputs))
-        graph.replay()
+        _replay(graph, device)
         return results
 
 
@@ -49,7 +64,7 @@ class RecordedPass:
     """
 
     def __init__(self, forward: Forward, weights: dict[str, Tensor], inputs: Tensors) -> None:
-        self.weights = list(weights.values())
+        self._compute, self._weights = forward, weights
         self.inputs = [each.clone() for each in inputs]
 
         def predict() -> tuple[Tensor, Tensors]:
@@ -65,18 +80,24 @@ class RecordedPass:
             flows, leaves = predict()
             differentiate(flows, leaves, torch.ones_like(flows))
 
-        _warm_up(both_passes)
-        self.forward, (flows, leaves) = _record(predict)
+        stream = torch.cuda.Stream(inputs[0].device)
+        _warm_up(both_passes, stream)
+        self.forward, (flows, leaves) = _record(predict, stream)
         self.flows = flows.detach()
         self.slopes = torch.zeros_like(self.flows)
         self.backward, self.gradients = _record(
-            lambda: differentiate(flows, leaves, self.slopes), self.forward.pool()
+            lambda: differentiate(flows, leaves, self.slopes), stream, self.forward.pool()
         )
 
     def __call__(self, inputs: Tensors) -> list[Tensor]:
         """Predict the flows of a batch, with a gradient for the weights."""
         torch._foreach_copy_(self.inputs, list(inputs))
-        return list(_Replay.apply(self, *self.weights))
+        return list(_Replay.apply(self, *self._weights.values()))
+
+    def differentiate_without_graph(self, slopes: Tensor) -> Tensors:
+        """Repeat the pass, for a gradient that is itself differentiated, as in a penalty."""
+        flows = torch.stack(list(self._compute(self._weights, self.inputs)))
+        return torch.autograd.grad(flows, list(self._weights.values()), slopes, create_graph=True)
 
 
 class _Replay(torch.autograd.Function):
@@ -85,33 +106,41 @@ class _Replay(torch.autograd.Function):
     @staticmethod
     def forward(context: Any, recorded: RecordedPass, *weights: Tensor) -> Tensor:
         context.recorded = recorded
-        recorded.forward.replay()
+        _replay(recorded.forward, recorded.flows.device)
         return recorded.flows.clone()
 
     @staticmethod
-    @torch.autograd.function.once_differentiable
     def backward(context: Any, slopes: Tensor) -> tuple[Tensor | None, ...]:
         recorded = context.recorded
+        if torch.is_grad_enabled():  # only with create_graph=True
+            return None, *recorded.differentiate_without_graph(slopes)
         recorded.slopes.copy_(slopes)
-        recorded.backward.replay()
+        _replay(recorded.backward, slopes.device)
         return None, *torch._foreach_mul(recorded.gradients, 1.0)  # copies all with one kernel
 
 
-def _warm_up(run: Callable[[], object]) -> None:
+def _warm_up(run: Callable[[], object], stream: torch.cuda.Stream) -> None:
     """Let the libraries choose and load their kernels, which they cannot do in a recording."""
-    stream = torch.cuda.Stream()
-    stream.wait_stream(torch.cuda.current_stream())
-    with torch.cuda.stream(stream):
+    usual = torch.cuda.current_stream(stream.device)
+    stream.wait_stream(usual)
+    with torch.cuda.device(stream.device), torch.cuda.stream(stream):
         run()
-    torch.cuda.current_stream().wait_stream(stream)
+    usual.wait_stream(stream)
 
 
 def _record[Result](
-    run: Callable[[], Result], pool: Any = None
+    run: Callable[[], Result], stream: torch.cuda.Stream, pool: Any = None
 ) -> tuple[torch.cuda.CUDAGraph, Result]:
+    """Record on a stream of the tensors' GPU; PyTorch's default stream may belong to another."""
     gc.collect()  # freeing an old graph would abort the recording
-    graph = torch.cuda.CUDAGraph()
-    # Other threads, such as Dask's, may use the GPU meanwhile.
-    with torch.cuda.graph(graph, pool, capture_error_mode="thread_local"):
-        result = run()
+    with torch.cuda.device(stream.device):
+        graph = torch.cuda.CUDAGraph()
+        # Other threads, such as Dask's, may use the GPU meanwhile.
+        with torch.cuda.graph(graph, pool, stream, capture_error_mode="thread_local"):
+            result = run()
     return graph, result
+
+
+def _replay(graph: torch.cuda.CUDAGraph, device: torch.device) -> None:
+    with torch.cuda.device(device):
+        graph.replay()

@@ -21,7 +21,7 @@ TRIAL_SIDE = 64
 DATA_SHARE = 0.25
 #: Channels of the first layer from which a RAFT trains faster on a CPU with its channels first.
 MANY_CHANNELS = 64
-_MPS = RLock()
+_GPU = RLock()
 
 
 class DeviceError(FixableError, RuntimeError):
@@ -52,9 +52,14 @@ def choose_device() -> str:
     return "cpu"
 
 
-def one_thread_on_mps() -> AbstractContextManager[object]:
-    """Let one thread at a time use Apple's GPU; two end the process (PyTorch's issue 197805)."""
-    return _MPS if os.environ.get(DEVICE_VARIABLE) == "mps" else nullcontext()
+def one_thread_on_gpu(network: torch.nn.Module) -> AbstractContextManager[object]:
+    """Let one thread at a time run a network, unless it runs on the CPU.
+
+    Each thread would hold its own batch of up to 1 GB on the GPU. On Apple's GPU, two threads end
+    the process (PyTorch's issue 197805).
+    """
+    is_on_cpu = find_device(network).type == "cpu" and choose_device() == "cpu"
+    return nullcontext() if is_on_cpu else _GPU
 
 
 @contextmanager

@@ -7,7 +7,7 @@ import torch
 from torch import Tensor, nn
 
 from gdiv.raft.any_network import is_built_in, run_on_pairs
-from gdiv.raft.cuda_graphs import MAX_GRAPHS, RecordedPass, Tensors
+from gdiv.raft.cuda_graphs import MAX_GRAPHS, RecordedPass, Tensors, may_replay
 from gdiv.raft.joint_network import Costs
 
 
@@ -35,7 +35,7 @@ class ForwardPass:
     def replay(self, inputs: Any) -> list[Tensor]:
         """Predict from a graph if possible, which ends the use of the previous gradient."""
         parts = [inputs] if torch.is_tensor(inputs) else list(inputs)
-        if self._device != "cuda" or any(part.requires_grad for part in parts):
+        if not may_replay(parts[0]) or any(part.requires_grad for part in parts):
             return self.run(inputs)
         key = self._describe(parts)
         if key not in self._recorded and len(self._recorded) < MAX_GRAPHS:

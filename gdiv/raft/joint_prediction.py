@@ -23,7 +23,7 @@ from gdiv.maps.uncertainty import speed_error
 from gdiv.maps.years import REPEATS_LABEL, change_maps
 from gdiv.pixels.arrays import Flow, Image, Window, overlap, whole_of, within
 from gdiv.pixels.cells import PATCH, local_mean, spread
-from gdiv.raft.device import copy_to_fastest_device, one_thread_on_mps
+from gdiv.raft.device import copy_to_fastest_device, one_thread_on_gpu
 from gdiv.raft.joint_costs import Frames
 from gdiv.raft.joint_labels import Labels, Lesson
 from gdiv.raft.joint_network import Costs, JointRaft, Volume
@@ -208,7 +208,7 @@ def _to_pixels(cells: Window) -> Window:
 
 
 def _run(network: JointRaft, costs: Costs) -> Flow:
-    with one_thread_on_mps(), without_nested_threads(), torch.no_grad():
+    with one_thread_on_gpu(network), without_nested_threads(), torch.no_grad():
         network = copy_to_fastest_device(network)
         batch = Costs._make(each[None] for each in costs).to(network.trust.weight.device)
         flow = np.asarray(network(batch)[-1][0].cpu())

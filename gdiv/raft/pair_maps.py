@@ -24,7 +24,7 @@ from gdiv.paper.procedure import (
 )
 from gdiv.pixels.arrays import Flow, Image, Mask
 from gdiv.raft.any_network import copy_network
-from gdiv.raft.device import copy_to_fastest_device, one_thread_on_mps
+from gdiv.raft.device import copy_to_fastest_device, one_thread_on_gpu
 from gdiv.raft.pair_flow import MIN_TILE, TILE, evaluate_flow
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
@@ -188,7 +188,7 @@ class _Matcher:
         return _Matcher, (self._network, self._tile)
 
     def __call__(self, reference: Image, secondary: Image) -> Flow:
-        with one_thread_on_mps():
+        with one_thread_on_gpu(self._network):
             if not hasattr(self._thread, "network"):
                 self._thread.network = copy_to_fastest_device(self._network)
             return evaluate_flow(self._thread.network, reference, secondary, self._tile)

@@ -1,5 +1,6 @@
 """On an NVIDIA GPU, both networks agree with the CPU, train, and resume."""
 
+from concurrent.futures import ThreadPoolExecutor
 from copy import deepcopy
 from dataclasses import replace
 
@@ -15,6 +16,7 @@ from velocity_fields import make_pair_table
 import gdiv
 from gdiv.catalog import Chain
 from gdiv.raft.layers import PRESETS
+from gdiv.raft.pair_maps import _Matcher
 from gdiv.raft.training import TrainConfig
 
 pytestmark = [
@@ -115,12 +117,88 @@ def test_recorded_and_plain_passes_have_one_gradient_also_with_two_predictions(w
         plain = deepcopy(training.network)
         expected = loss_of(lambda images, net=plain: net(*images.chunk(2, 1)), pair, target)
         loss = loss_of(training.predict, pair, target)
-        assert any(training._forward._recorded.values())
+        assert is_recorded(training)
         found = torch.autograd.grad(loss, list(training.network.parameters()), retain_graph=True)
         assert_near(
             flatten(found), flatten(torch.autograd.grad(expected, plain.parameters())), 1e-2
         )
         training.update(loss)
+
+
+def is_recorded(training):
+    return any(training._forward._recorded.values())
+
+
+def test_a_penalty_on_the_gradient_is_the_same_with_and_without_graphs(without_tf32, monkeypatch):
+    gradients = {}
+    for switch in "10":
+        monkeypatch.setenv("GDIV_CUDA_GRAPHS", switch)
+        training = gdiv.Training(make_raft("narrow"), DRAW, EXACT, device="cuda", title="")
+        pair, target = next(iter(training))
+        flows = training.predict(pair)
+        assert is_recorded(training) == (switch == "1")
+        head = list(training.network.update.head.parameters())
+        slopes = torch.autograd.grad((flows[-1] - target).square().mean(), head, create_graph=True)
+        penalty = sum(each.square().sum() for each in slopes)
+        gradients[switch] = flatten(torch.autograd.grad(penalty, head))
+    assert_near(gradients["1"], gradients["0"], 1e-2)
+
+
+@pytest.mark.filterwarnings("ignore:Anomaly Detection")
+def test_anomaly_detection_works_before_and_after_a_recording():
+    training = gdiv.Training(make_raft("narrow"), DRAW, EXACT, device="cuda", title="")
+    replayed = []
+    for pair, target in training:
+        with torch.autograd.set_detect_anomaly(training.step != 1):
+            flows = training.predict(pair)
+            replayed.append("Replay" in flows[-1].grad_fn.next_functions[0][0].name())
+            training.update(gdiv.sequence_loss(flows, target))
+    assert replayed == [False, True, False]
+
+
+@pytest.mark.skipif(torch.cuda.device_count() < 2, reason="PyTorch finds no second GPU")
+def test_a_training_on_the_second_gpu_equals_one_on_the_first(without_tf32):
+    first, second = (
+        run(gdiv.Training(make_raft("narrow"), DRAW, EXACT, device=device, title=""))
+        for device in ("cuda:0", "cuda:1")
+    )
+    assert_near(second, first, 1e-2)
+
+
+class LookingUp(torch.nn.Module):
+    """Samples one plane for each cell of 2 x 2 pixels, with the call of torchvision's RAFT."""
+
+    def __init__(self):
+        super().__init__()
+        self.gain = torch.nn.Parameter(torch.ones(()))
+
+    def forward(self, reference, secondary):
+        cells = reference.numel() // 4
+        planes, places = reference.new_ones(cells, 1, 8, 8), reference.new_zeros(cells, 3, 3, 2)
+        costs = torch.nn.functional.grid_sample(planes, places, align_corners=True)
+        return [self.gain * costs.mean() * torch.cat([reference, secondary], 1)]
+
+
+@pytest.mark.parametrize("tile", [128, 256])
+def test_a_users_raft_maps_an_image_of_many_tiles(tile):
+    images = np.random.default_rng(0).random((2, 1000, 1000), np.float32)
+    flow = gdiv.predict_flow(LookingUp().cuda(), *images, tile=tile)
+    np.testing.assert_allclose(flow, images, atol=1e-4)
+
+
+def test_more_threads_need_no_more_memory_on_the_gpu(monkeypatch):
+    monkeypatch.setenv("GDIV_DEVICE", "cuda")
+    images = np.random.default_rng(0).random((2, 900, 900), np.float32)
+    peaks = []
+    for threads in (1, 8):
+        matcher = _Matcher(make_raft("narrow").eval(), None)
+        torch.cuda.reset_peak_memory_stats()
+        before = torch.cuda.memory_allocated()
+        with ThreadPoolExecutor(threads) as pool:
+            list(pool.map(matcher, *([each] * 16 for each in images)))
+        peaks.append(torch.cuda.max_memory_allocated() - before)
+    print("peaks", peaks)
+    assert peaks[1] < 1.5 * peaks[0]
 
 
 def test_a_hook_that_is_added_during_the_training_is_called():

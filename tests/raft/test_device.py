@@ -1,6 +1,8 @@
 """Choice of the device and its precision, with imitated GPUs."""
 
-from contextlib import nullcontext
+import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext
 from functools import cache
 from itertools import islice
 from types import SimpleNamespace
@@ -13,7 +15,7 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from velocity_fields import make_pair_table
 
 from gdiv.catalog import Chain
-from gdiv.raft import checkpoints, device, pair_maps, training as loop
+from gdiv.raft import checkpoints, cuda_graphs, device, pair_maps, training as loop
 from gdiv.raft.device import DeviceError, choose_device, supports_bfloat16
 from gdiv.raft.joint_network import Costs, JointRaft
 from gdiv.raft.loss import sequence_loss, valid_pixels
@@ -74,6 +76,13 @@ def test_bfloat16_is_used_only_where_it_is_native(monkeypatch, capability, nativ
     monkeypatch.setattr(torch.cuda, "current_device", lambda: 0)
     monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: card)
     assert supports_bfloat16("cuda") == native
+    # The training believes in that card, but its tensors stay on the CPU.
+    monkeypatch.setattr(loop, "supports_bfloat16", lambda _: supports_bfloat16("cuda"))
+    network, types = make_network(), []
+    network.update.head[0].register_forward_hook(lambda *call: types.append(call[-1].dtype))
+    training = loop.Training(network, MovedTextures().draw, loop.TrainConfig(), device="cpu")
+    training.predict(MovedTextures().draw([0])[0])
+    assert set(types) == {torch.bfloat16 if native else torch.float32}
     assert not supports_bfloat16("mps") and not supports_bfloat16("cpu")
 
 
@@ -163,3 +172,67 @@ def test_a_network_runs_in_mixed_precision_and_muon_on_another_device():
     optimiser = Muon([weight], 1e-3, 0)
     optimiser.step()
     assert optimiser.state[weight]["exp_avg"].is_meta
+
+
+@pytest.mark.parametrize("gpus", [(), ("cuda",)])
+def test_threads_take_turns_on_a_gpu_but_not_on_the_cpu(gpus, monkeypatch):
+    imitate(monkeypatch, *gpus)
+    network, running, counts = make_network(), [], []
+
+    def predict(number):
+        with device.one_thread_on_gpu(network):
+            running.append(number)
+            time.sleep(0.1)
+            counts.append(len(running))
+            running.remove(number)
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(predict, range(4)))
+    assert (max(counts) == 1) == bool(gpus)
+
+
+def test_graphs_are_recorded_and_replayed_on_the_gpu_of_their_tensors(monkeypatch):
+    """One card cannot show that, so PyTorch's calls are imitated."""
+    current, calls = ["cuda:0"], []
+
+    @contextmanager
+    def select(name):
+        current.append(name)
+        yield
+        current.pop()
+
+    def record(graph, pool, stream, **_):
+        calls.append((current[-1], stream.device))
+        return nullcontext()
+
+    monkeypatch.setattr(torch.cuda, "device", select)
+    monkeypatch.setattr(torch.cuda, "graph", record)
+    replaying = SimpleNamespace(replay=lambda: calls.append(current[-1]))
+    monkeypatch.setattr(torch.cuda, "CUDAGraph", lambda: replaying)
+    graph, _ = cuda_graphs._record(lambda: None, SimpleNamespace(device="cuda:1"))
+    cuda_graphs._replay(graph, "cuda:1")
+    assert calls == [("cuda:1", "cuda:1"), "cuda:1"]
+
+
+@pytest.mark.filterwarnings("ignore:Anomaly Detection")
+def test_graphs_are_not_used_in_anomaly_mode_or_if_they_are_switched_off(monkeypatch):
+    on_gpu = SimpleNamespace(is_cuda=True)
+    assert cuda_graphs.may_replay(on_gpu)
+    with torch.autograd.detect_anomaly():
+        assert not cuda_graphs.may_replay(on_gpu)
+    monkeypatch.setenv("GDIV_CUDA_GRAPHS", "0")
+    assert not cuda_graphs.may_replay(on_gpu)
+
+
+def test_a_recorded_pass_gives_the_gradient_of_a_penalty_on_its_gradient(monkeypatch):
+    for name in ("_warm_up", "_replay"):
+        monkeypatch.setattr(cuda_graphs, name, lambda *_: None)
+    graph = SimpleNamespace(pool=lambda: None)
+    monkeypatch.setattr(cuda_graphs, "_record", lambda run, *_: (graph, run()))
+    monkeypatch.setattr(torch.cuda, "Stream", lambda _: None)
+    weight, inputs = torch.tensor(5.0, requires_grad=True), [torch.ones(1)]
+    recorded = cuda_graphs.RecordedPass(
+        lambda weights, given: [weights["w"] ** 3 * given[0]], {"w": weight}, inputs
+    )
+    (slope,) = torch.autograd.grad(recorded(inputs)[0], weight, create_graph=True)
+    assert slope == 3 * 5**2 and torch.autograd.grad(slope, weight)[0] == 6 * 5
