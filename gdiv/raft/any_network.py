@@ -4,7 +4,9 @@ A network of pairs is called with two images ``(B, C, H, W)``, and returns a lis
 ``(B, 2, H, W)`` in pixels, the best one last.
 """
 
-from collections.abc import Callable
+import json
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from copy import deepcopy
 from typing import Any
 
@@ -56,6 +58,40 @@ def find_device(network: nn.Module) -> torch.device:
     return torch.device("cpu") if weights is None else weights.device
 
 
+@contextmanager
+def evaluating(network: nn.Module) -> Iterator[None]:
+    """Switch a network to evaluation mode within a block, and then give each layer its own mode."""
+    modes = {layer: layer.training for layer in network.modules()}
+    network.eval()
+    try:
+        yield
+    finally:
+        network.train(modes[network])  # a user's network may override this method
+        for layer, mode in modes.items():
+            layer.training = mode
+
+
+def switch_to_training(network: nn.Module) -> None:
+    """Switch a network to training mode, without changing the modes that its user has chosen.
+
+    A network that is in evaluation mode as a whole, as after loading, keeps that mode only in its
+    frozen parts. In training mode, their batch normalisation would still change.
+    """
+    if network.training:
+        kept = [layer for layer in network.modules() if not layer.training]
+    else:
+        frozen = filter(_is_frozen, network.modules())
+        kept = [layer for part in frozen for layer in part.modules() if not layer.training]
+    network.train()
+    for layer in kept:
+        layer.training = False
+
+
+def _is_frozen(part: nn.Module) -> bool:
+    learns = [weight.requires_grad for weight in part.parameters()]
+    return bool(learns) and not any(learns)
+
+
 def copy_network[Module: nn.Module](network: Module) -> Module:
     """Copy a network, also one that keeps its last activations, as torchvision's RAFT does."""
     with _DetachingCopies():
@@ -76,6 +112,22 @@ class _DetachingCopies(TorchFunctionMode):
 def name_layers(network: nn.Module) -> dict[str, str]:
     """Name the class of each layer, including those that have no weights."""
     return {name: type(layer).__name__ for name, layer in network.named_modules() if name}
+
+
+def list_settings(network: nn.Module) -> dict[str, str]:
+    """List the plain attributes of all layers, such as ``encoder.0.dilation``, as JSON."""
+    return {
+        f"{prefix}.{name}".lstrip("."): json.dumps(value)
+        for prefix, layer in network.named_modules()
+        for name, value in vars(layer).items()
+        if not name.startswith("_") and name != "training" and _is_plain(value)
+    }
+
+
+def _is_plain(value: object) -> bool:
+    if isinstance(value, tuple):
+        return all(map(_is_plain, value))
+    return value is None or isinstance(value, int | float | str)
 
 
 def is_built_in(network: nn.Module) -> bool:

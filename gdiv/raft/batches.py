@@ -37,8 +37,9 @@ class Batches:
 
     def draw(self, step: int) -> Batch:
         """Draw the batch of a step."""
-        first = self._seed * SEED_STRIDE + step * self._size
-        return self.to_device(self._draws[step % len(self)](range(first, first + self._size)))
+        turn, source = divmod(step, len(self))
+        first = self._seed * SEED_STRIDE + turn * self._size
+        return self.to_device(self._draws[source](range(first, first + self._size)))
 
     def to_device(self, batch: Batch) -> Batch:
         """Move a batch to the device, in float32."""

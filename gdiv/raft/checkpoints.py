@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import torch
-from safetensors import safe_open
+from safetensors import SafetensorError, safe_open
 from safetensors.torch import load
 from torch import Tensor
 
@@ -18,9 +18,9 @@ from gdiv.base.files import expand_home
 from gdiv.base.formats import FORMAT_KEY, check_format
 from gdiv.base.hashes import measure
 from gdiv.base.ownership import is_as_written, note_written
-from gdiv.base.safe_writing import free_name
+from gdiv.base.safe_writing import free_name, replacing, require_replaceable
 from gdiv.raft.kept_checkpoint import FINISHED_FOR
-from gdiv.raft.weights import write_tensors
+from gdiv.raft.weights import are_own_tensors, encode_tensors
 
 #: Largest difference of two fingerprints that the rounding of another processor can explain.
 ROUNDING = 1e-4
@@ -156,20 +156,31 @@ def restore_generators(tensors: dict[str, Tensor], device: str) -> None:
 
 
 def write_checkpoint(path: Path, tensors: dict[str, Tensor], progress: dict[str, Any]) -> None:
-    """Write the tensors of a training with a record of its `progress`."""
-    write_tensors(path, tensors, {"run": json.dumps(progress)})
+    """Write the tensors of a training with a record of its `progress`, over the previous ones."""
+    require_replaceable(path, are_own_tensors)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    with replacing(path.resolve()) as partial:
+        partial.write_bytes(encode_tensors(tensors, {"run": json.dumps(progress)}))
+    note_written(path, measure(path, is_thorough=True))  # so that `gdiv clean` may remove it
 
 
 def read_progress(path: Path) -> dict[str, Any]:
-    """Read the record of a checkpoint; that of an earlier release is empty."""
+    """Read the record of a checkpoint; it is empty if the file is damaged or of an old release."""
     try:
         with safe_open(path, "pt") as file:
             metadata = file.metadata()
         progress = {} if "history" in metadata and metadata["run"] else json.loads(metadata["run"])
     except Exception as error:  # a folder, other tensors, or no safetensors at all
+        if isinstance(error, SafetensorError) and _is_damaged_checkpoint(path):
+            return {}
         raise ValueError(f"{path} is not a training checkpoint; use another file") from error
     check_format(metadata.get(FORMAT_KEY), path)
     return dict(progress)
+
+
+def _is_damaged_checkpoint(path: Path) -> bool:
+    """Tell an unreadable checkpoint, which may lack even its header, from other files."""
+    return path.suffix == ".safetensors" or not path.stat().st_size or are_own_tensors(path)
 
 
 def set_aside(path: Path) -> None:
@@ -180,7 +191,7 @@ def set_aside(path: Path) -> None:
     if is_unchanged:  # so that `gdiv clean` may remove it
         note_written(kept, measure(kept, is_thorough=True))
     warnings.warn(
-        f"{path.name} is from another run (other settings, initial weights, samples, loss or "
-        f"release) and is kept as {kept.name}; the training starts again",
+        f"{path.name} is damaged or from another run (other settings, layers, initial weights, "
+        f"samples, loss or release) and is kept as {kept.name}; the training starts again",
         stacklevel=3,
     )

@@ -17,7 +17,7 @@ from gdiv.base.conventions import MAX_BRIGHTNESS
 from gdiv.base.parallel import without_nested_threads
 from gdiv.paper.procedure import block_windows
 from gdiv.pixels.arrays import Flow, Image, Mask, Window, within
-from gdiv.raft.any_network import find_device, run_on_pairs
+from gdiv.raft.any_network import evaluating, find_device, run_on_pairs
 from gdiv.raft.paper_network import Raft
 from gdiv.raft.weights import check_runnable
 
@@ -36,6 +36,9 @@ TILE = 256
 MIN_TILE = 128
 #: Pixels of a batch on a GPU: 16 of the paper's tiles. A CPU is fastest with one window at a time.
 BATCH_PIXELS = 2**20
+#: The same for a user's network. A RAFT like torchvision's samples one plane of costs per cell, and
+#: cuDNN refuses 2**16 planes (PyTorch's issue 88380). This admits cells as small as 2 x 2 pixels.
+OWN_BATCH_PIXELS = 2**17
 
 
 def predict_flow(
@@ -78,11 +81,8 @@ def predict_flow(
     (2, 128, 128)
     """
     check_runnable(network)
-    training = network.training
-    try:
-        return evaluate_flow(network.eval(), reference, secondary, tile)
-    finally:
-        network.train(training)
+    with evaluating(network):
+        return evaluate_flow(network, reference, secondary, tile)
 
 
 @torch.inference_mode()
@@ -175,8 +175,9 @@ def _predict_crops(
     by_shape = defaultdict(list)
     for number, crop in enumerate(crops):
         by_shape[_measure(crop)].append(number)
+    pixels = BATCH_PIXELS if isinstance(network, Raft) else OWN_BATCH_PIXELS
     for shape, numbers in by_shape.items():
-        size = 1 if pair.is_cpu else max(BATCH_PIXELS // math.prod(shape), 1)
+        size = 1 if pair.is_cpu else max(pixels // math.prod(shape), 1)
         for chosen in batched(numbers, size):  # noqa: B911
             batch = torch.stack([pair[..., *crops[number]] for number in chosen], dim=1)
             yield from zip(chosen, run_on_pairs(network, *batch)[-1], strict=True)

@@ -30,8 +30,9 @@ from torch.utils.data import default_collate
 from tqdm import tqdm
 
 from gdiv.base.errors import FixableError
+from gdiv.base.hashes import hash_values
 from gdiv.raft import checkpoints
-from gdiv.raft.any_network import name_layers
+from gdiv.raft.any_network import evaluating, list_settings, name_layers, switch_to_training
 from gdiv.raft.batches import Batch, Batches, Draw, check_batches
 from gdiv.raft.device import choose_device, move_for_training, one_thread, supports_bfloat16
 from gdiv.raft.forward_pass import ForwardPass
@@ -111,17 +112,20 @@ class Training:
     ----------
     network : torch.nn.Module
         Any network that maps two images to a list of flows, with its initial weights, even when
-        resuming from a checkpoint.
+        resuming from a checkpoint. Layers that you have frozen and switched to evaluation mode
+        stay in that mode.
     draw : callable or list of callable
         Returns the inputs and the target of a batch from the indices of its samples. It must be a
         pure function, so that a resumed training draws the same samples as an uninterrupted one.
-        With a list, such as one function for each glacier, the steps alternate between them.
+        With a list, such as one function for each glacier, the steps alternate between them, and
+        each function receives consecutive indices.
     config : TrainConfig
         From `gdiv.training_config`.
     checkpoint : path, optional
         Safetensors file from which an interrupted training resumes, if its settings, initial
-        weights, samples and loss are unchanged. Otherwise that file is kept under another name,
-        with a warning. A finished training removes its checkpoint, so save its weights.
+        weights, frozen layers, samples and loss are unchanged. Otherwise, or if it is damaged, that
+        file is kept under another name, with a warning. A finished training removes its
+        checkpoint, so save its weights.
     validation : sequence of (inputs, target), optional
         Single samples, without a batch axis, that are scored at every validation.
     device : str, optional
@@ -191,6 +195,7 @@ class Training:
         self._initial_generators = checkpoints.copy_generators(self._device)
         self.network = network
         move_for_training(network, self._device)
+        switch_to_training(network)
         bfloat16 = config.bf16 and supports_bfloat16(self._device)
         self._forward = ForwardPass(self.network, self._device, bfloat16)
         self._start()
@@ -199,8 +204,7 @@ class Training:
 
         self._checkpoint: checkpoints.Checkpoint | None = None
         if checkpoint is not None:
-            sizes = network.config if isinstance(network, Raft | JointRaft) else ""
-            settings = f"{config} {sizes} {name_layers(network)}"
+            settings = f"{config} {_describe_network(network)}"
             initial = self._initial_weights.values()
             self._checkpoint = checkpoints.Checkpoint(checkpoint, settings, initial)
             self._resume(self._checkpoint)
@@ -221,7 +225,7 @@ class Training:
     def __iter__(self) -> Iterator[Batch]:
         """Yield the batch of each remaining step, and validate between them."""
         steps, every = self._config.steps, self._config.validate_every
-        self.network.train()
+        switch_to_training(self.network)  # the user may have evaluated it between two loops
         options = {"unit": "step", "mininterval": 1, "file": sys.stdout, "disable": not self._title}
         with (
             one_thread() if self._is_small else nullcontext(),
@@ -323,12 +327,11 @@ class Training:
     def _validate(self) -> None:
         """Add a row to the history."""
         self._require_finite()
-        self.network.eval()
-        errors = [
-            (self._forward.run(inputs)[-1] - target).norm(dim=1).nanmean()
-            for inputs, target in self._validation
-        ]
-        self.network.train()
+        with evaluating(self.network):
+            errors = [
+                (self._forward.run(inputs)[-1] - target).norm(dim=1).nanmean()
+                for inputs, target in self._validation
+            ]
         since = int(self.history[-1]["step"]) if self.history else 0
         loss = self._log[since : self.step, LOSS].mean().item()
         error = torch.stack(errors).nanmean().item() if errors else math.nan
@@ -362,6 +365,14 @@ class Training:
         self._seconds = progress["seconds"]
         self._log[: self.step] = tensors["log"]
         self._samples[: self.step + 1] = tensors["samples"]
+
+
+def _describe_network(network: torch.nn.Module) -> str:
+    """Describe what decides the course of a training, apart from the values of the weights."""
+    sizes = network.config if isinstance(network, Raft | JointRaft) else ""
+    frozen = [name for name, weight in network.named_parameters() if not weight.requires_grad]
+    evaluated = [name for name, layer in network.named_modules() if not layer.training]
+    return hash_values(sizes, name_layers(network), list_settings(network), frozen, evaluated)
 
 
 def _fingerprint_batch(batch: Batch) -> torch.Tensor:

@@ -18,13 +18,15 @@ from gdiv.base.errors import FixableError
 from gdiv.base.files import expanding_home
 from gdiv.base.formats import FORMAT, FORMAT_KEY, FormatError, check_format
 from gdiv.base.safe_writing import has_mark, write_result
-from gdiv.raft.any_network import is_built_in, name_layers
+from gdiv.raft.any_network import is_built_in, list_settings, name_layers
 from gdiv.raft.joint_network import JointConfig, JointRaft
 from gdiv.raft.layers import RaftConfig
 from gdiv.raft.paper_network import Raft
 
 #: Stored sizes that switch on layers which the paper's RAFT no longer has.
 SWITCHES = ("reach", "first_flow", "fine", "errors")
+#: Settings of PyTorch's layers that do not change a prediction; ``p`` is that of a dropout.
+TRAINING_SETTINGS = ("inplace", "momentum", "p", "dropout")
 #: What a user can do instead.
 REMEDY = (
     "train a new network with gdiv.velocity_from_raft or in a study, or use this one with the "
@@ -62,7 +64,8 @@ def save_weights(network: Any, path: str | Path, **card: Any) -> None:
         metadata["config"] = json.dumps(asdict(network.config))
     else:
         metadata["layers"] = json.dumps(name_layers(network))
-    write_tensors(Path(path), network.state_dict(), metadata)
+    metadata["settings"] = json.dumps(list_settings(network))
+    write_result(path, encode_tensors(network.state_dict(), metadata), are_own_tensors)
 
 
 @expanding_home
@@ -90,13 +93,15 @@ def load_weights(
     ------
     ValueError
         If the file is missing, is not safetensors, was not written by `save_weights`, or has a
-        newer format; or if `network` is needed but missing, or has other layers.
+        newer format; or if `network` is needed but missing, or has other layers, such as a
+        convolution with another dilation.
 
     Warns
     -----
     UserWarning
         If gdiv no longer has the layers of the network. It then has all its tensors in
-        ``state_dict()`` and can be saved again, but cannot predict.
+        ``state_dict()`` and can be saved again, but cannot predict. Also if an attribute of a
+        module of your own has another value than when it was saved.
 
     Examples
     --------
@@ -114,7 +119,8 @@ def load_weights(
         if "run" in metadata:
             raise ValueError("it is a training checkpoint, which safetensors can read")
         layers = json.loads(metadata.get("layers", "null"))
-        built = _build_network(json.loads(metadata["config"]), tensors) if layers is None else None
+        sizes = json.loads(metadata["config"]) if layers is None else None
+        built = _build_network(sizes, tensors) if sizes is not None and network is None else None
     except FormatError:
         raise
     except Exception as error:
@@ -122,7 +128,9 @@ def load_weights(
             f"{path} holds no gdiv weights ({error}); write them with gdiv.save_weights"
         ) from error
     if network is not None:
-        _fill_network(network, tensors, layers, path)
+        _check_layers(network, tensors, layers, path)
+        _check_settings(network, json.loads(metadata.get("settings", "{}")), path)
+        network.load_state_dict(tensors)
     elif (network := built) is None:
         raise ValueError(
             f"{path} holds the weights of a network with its own layers or code, which a file "
@@ -139,30 +147,48 @@ def load_weights(
     return network.eval(), dict(card)
 
 
-def _fill_network(
+def _check_layers(
     network: torch.nn.Module,
     tensors: dict[str, torch.Tensor],
     layers: dict[str, str] | None,
     path: str | Path,
 ) -> None:
-    """Load tensors into a module; it stays unchanged unless all of its layers fit."""
-    own = {name: tuple(each.shape) for name, each in network.state_dict().items()}
-    stored = {name: tuple(each.shape) for name, each in tensors.items()}
+    """Refuse a module whose layers have other classes or shapes than the stored ones."""
+    stored, own = _list_shapes(tensors), _list_shapes(network.state_dict())
     compared: list[tuple[dict[str, Any], dict[str, Any]]] = [(stored, own)]
     if layers is not None:
         compared.insert(0, (layers, name_layers(network)))
     for saved, given in compared:
         for name in saved | given:
             if saved.get(name) != given.get(name):
-                raise ValueError(
-                    f"{name} is {saved.get(name, 'missing')} in {path}, but "
-                    f"{given.get(name, 'missing')} in the given network; build the network as it "
-                    "was when it was saved"
-                )
-    network.load_state_dict(tensors)
+                values = saved.get(name, "missing"), given.get(name, "missing")
+                raise ValueError(_describe_difference(name, *values, path))
 
 
-def _build_network(sizes: dict[str, Any], tensors: dict[str, torch.Tensor]) -> torch.nn.Module:
+def _check_settings(network: torch.nn.Module, saved: dict[str, str], path: str | Path) -> None:
+    """Compare the settings that both networks have; releases of PyTorch add new ones."""
+    for name, value in list_settings(network).items():
+        owner, _, setting = name.rpartition(".")
+        if saved.get(name, value) == value:
+            continue
+        difference = _describe_difference(name, saved[name], value, path)
+        if setting not in getattr(network.get_submodule(owner), "__constants__", ()):
+            warnings.warn(difference, stacklevel=4)  # it may be a mere counter
+        elif setting not in TRAINING_SETTINGS:
+            raise ValueError(difference)
+
+
+def _describe_difference(name: str, saved: object, given: object, path: str | Path) -> str:
+    return (
+        f"{name} is {saved} in {path}, but {given} in the given network; build the network as it "
+        "was when it was saved"
+    )
+
+
+def _build_network(
+    sizes: dict[str, Any], tensors: dict[str, torch.Tensor]
+) -> torch.nn.Module | None:
+    """Build gdiv's network from its sizes, unless the tensors are those of a changed one."""
     if is_retired(sizes):
         return RetiredNetwork(sizes, tensors)
     sizes = {"cosines": False} | sizes  # the oldest files lack this entry
@@ -171,8 +197,14 @@ def _build_network(sizes: dict[str, Any], tensors: dict[str, torch.Tensor]) -> t
         network = JointRaft(JointConfig(**_select_fields(sizes, JointConfig)))
     else:
         network = Raft(RaftConfig(**_select_fields(sizes, RaftConfig)))
+    if _list_shapes(network.state_dict()) != _list_shapes(tensors):
+        return None  # gdiv 1.0.0 stored the usual sizes for any RAFT
     network.float().load_state_dict(tensors)  # whatever PyTorch's default type is
     return network
+
+
+def _list_shapes(tensors: dict[str, torch.Tensor]) -> dict[str, tuple[int, ...]]:
+    return {name: tuple(each.shape) for name, each in tensors.items()}
 
 
 def _select_fields(sizes: dict[str, Any], config: type[RaftConfig]) -> dict[str, Any]:
@@ -181,17 +213,16 @@ def _select_fields(sizes: dict[str, Any], config: type[RaftConfig]) -> dict[str,
     return {key: tuple(size) if isinstance(size, list) else size for key, size in selected.items()}
 
 
-def write_tensors(path: Path, tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> None:
-    """Write a safetensors file, completely or not at all."""
+def encode_tensors(tensors: dict[str, torch.Tensor], metadata: dict[str, str]) -> bytes:
+    """Make the content of a safetensors file; `save_file` would hide it from other users."""
     # Layers that share their weights need a copy each.
     order = torch.contiguous_format
     tensors = {name: value.cpu().clone(memory_format=order) for name, value in tensors.items()}
-    # `save_file` makes files that other users cannot read.
-    write_result(path, save(tensors, metadata | {FORMAT_KEY: str(FORMAT)}), _are_own_tensors)
+    return save(tensors, metadata | {FORMAT_KEY: str(FORMAT)})
 
 
-def _are_own_tensors(path: Path) -> bool:
-    """Recognise a file of `write_tensors`; before format 2, it had only its sizes and its card."""
+def are_own_tensors(path: Path) -> bool:
+    """Recognise a file of `encode_tensors`; before format 2, it had only its sizes and its card."""
     try:
         with safe_open(path, "pt") as file:
             metadata = file.metadata() or {}

@@ -179,3 +179,93 @@ def test_threads_do_not_share_the_state_of_a_network():
     lazy = gdiv.predict_pairs(cube, pairs, Chain(), Stateful())
     found = lazy.u.compute(scheduler="threads", num_workers=4)
     np.testing.assert_allclose(found[:, 20, 20], images[:, 20, 20], atol=1e-4)
+
+
+@pytest.mark.parametrize(
+    ("layer", "setting", "value"),
+    [(0, "dilation", (2, 2)), (0, "padding_mode", "reflect"), (1, "eps", 0.1)],
+)
+def test_weights_open_only_into_layers_with_the_same_settings(layer, setting, value, tmp_path):
+    changed = Plain()
+    setattr(changed.layers[layer], setting, value)
+    for saved, given in ((changed, Plain()), (Plain(), changed)):
+        gdiv.save_weights(saved, tmp_path / "weights")
+        with pytest.raises(ValueError, match=f"layers.{layer}.{setting} is"):
+            gdiv.load_weights(tmp_path / "weights", given)
+
+
+def test_another_dropout_opens_and_another_attribute_of_the_user_is_reported(tmp_path):
+    saved, given = Plain(), Plain()
+    saved.scale, given.scale, given.layers[3].p = 2, 4, 0.5
+    gdiv.save_weights(saved, tmp_path / "weights")
+    with pytest.warns(UserWarning, match="scale is 2 .* but 4") as notes:
+        gdiv.load_weights(tmp_path / "weights", given)
+    assert len(notes) == 1
+
+
+@pytest.mark.parametrize("is_loaded", [False, True])
+def test_frozen_layers_keep_their_statistics_and_the_others_train(is_loaded):
+    network = Plain().train(not is_loaded)
+    frozen = network.layers[1].requires_grad_(False).eval()
+    modes = []
+    network.layers[3].register_forward_hook(lambda layer, *_: modes.append(layer.training))
+    config, textures = TrainConfig(steps=2, batch=2, validate_every=1), MovedTextures()
+    train(network, textures.draw, config, validation=textures.samples(1))
+    assert (frozen.running_mean == 0).all() and modes == [True, False, True, False]
+
+
+def test_a_prediction_gives_each_layer_its_mode_back():
+    network = Plain()
+    network.layers[1].eval()
+    gdiv.predict_flow(network, *IMAGES)
+    assert [layer.training for layer in network.layers] == [True, False, True, True, True]
+
+
+CHANGES = {
+    "frozen": lambda network: network.layers[0].requires_grad_(False),
+    "momentum": lambda network: setattr(network.layers[1], "momentum", 0.5),
+    "mode": lambda network: network.layers[1].eval(),
+}
+
+
+def interrupt(network, checkpoint):
+    config = TrainConfig(steps=4, batch=2, validate_every=1)
+    training = gdiv.Training(network, MovedTextures().draw, config, checkpoint, title="")
+    first = training.step
+    for pair, flow in training:
+        training.update(gdiv.sequence_loss(training.predict(pair), flow))
+        if training.step == 3:
+            return first
+
+
+@pytest.mark.parametrize("change", CHANGES)
+def test_a_training_with_changed_layers_does_not_resume(change, tmp_path):
+    assert [interrupt(Plain(), tmp_path / "state") for _ in range(2)] == [0, 2]
+    CHANGES[change](network := Plain())
+    with pytest.warns(UserWarning, match="another run"):
+        assert interrupt(network, tmp_path / "state") == 0
+
+
+@pytest.mark.parametrize("size", [0, 20, 5000])
+def test_a_checkpoint_that_was_cut_off_is_kept_and_the_training_starts_again(size, tmp_path):
+    interrupt(Plain(), path := tmp_path / "raft.safetensors")
+    path.write_bytes(path.read_bytes()[:size])
+    with pytest.warns(UserWarning, match="damaged"):
+        assert interrupt(Plain(), path) == 0
+    assert (tmp_path / "raft-replaced.safetensors").stat().st_size == size
+
+
+def test_checkpoints_replace_each_other_without_a_usable_cache(tmp_path, monkeypatch):
+    monkeypatch.setattr("gdiv.base.ownership.locate_note", lambda *_: tmp_path / "none" / "note")
+    interrupt(Plain(), tmp_path / "state")
+    assert [path.name for path in tmp_path.iterdir()] == ["state"]
+
+
+def test_each_glacier_is_asked_for_consecutive_samples():
+    asked = [set() for _ in range(4)]
+
+    def draw_from(own):
+        return lambda numbers: own.update(numbers) or MovedTextures().draw(numbers)
+
+    train(Plain(), list(map(draw_from, asked)), TrainConfig(steps=8, batch=2))
+    assert asked == [{0, 1, 2, 3}] * 4

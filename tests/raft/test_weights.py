@@ -50,8 +50,20 @@ def test_invalid_weights_raise_an_error(tmp_path, fault):
         save_file(
             {k: v.contiguous() for k, v in make_network().state_dict().items()}, path, metadata
         )
-    with pytest.raises(ValueError, match="holds no gdiv weights"):
+    message = "build that network" if fault == "other sizes" else "holds no gdiv weights"
+    with pytest.raises(ValueError, match=message):
         weights.load_weights(path)
+
+
+def test_a_changed_raft_that_was_stored_with_the_usual_sizes_opens_into_its_module(tmp_path):
+    """Release 1.0.0 stored any RAFT in this way."""
+    saved, given = make_network(), make_network()
+    for network in (saved, given):
+        network.update.head.append(torch.nn.Conv2d(2, 2, 1))
+    torch.nn.init.ones_(saved.update.head[-1].weight)
+    tensors = {name: each.contiguous() for name, each in saved.state_dict().items()}
+    save_file(tensors, tmp_path / "old", {"config": json.dumps(saved.config.__dict__)})
+    assert (weights.load_weights(tmp_path / "old", given)[0].update.head[-1].weight == 1).all()
 
 
 def store(path, sizes, tensors):
