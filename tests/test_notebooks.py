@@ -140,3 +140,11 @@ def test_the_workspace_of_binder_opens_the_first_notebook(lab, browser):
     path = page.evaluate("window.jupyterapp.shell.currentWidget.context.path")
     assert path == "notebooks/00_the_study_on_one_page.ipynb"
     page.close()
+
+
+@pytest.mark.parametrize("path", NOTEBOOKS, ids=lambda path: path.stem)
+def test_a_notebook_saves_each_name_once(path):
+    """`gdiv run` resumes the datasets of these notebooks, and tells them apart by their names."""
+    code = "\n".join(cell.source for cell in nbformat.read(path, 4).cells)
+    names = re.findall(r"study\.save\((.+?),", code)
+    assert len(names) == len(set(names)) and all(name.startswith('"') for name in names)

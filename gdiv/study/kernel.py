@@ -42,6 +42,8 @@ ARGUMENTS = (
     # still answering. The kernel would be killed, and lose buffered logs. The last runs first.
     f"{AT_EXIT}(get_ipython().kernel.control_thread.join)",
     f"{AT_EXIT}(get_ipython().kernel.control_thread.stop)",
+    "--IPKernelApp.exec_lines=get_ipython().events.register('post_run_cell', "
+    "__import__('importlib').import_module('gdiv.study.own_modules').list_own_modules)",
 )
 #: Exists if Linux offers transparent huge pages; without them, PyTorch would warn.
 HUGE_PAGES = Path("/sys/kernel/mm/transparent_hugepage")

@@ -23,6 +23,7 @@ from gdiv.geo.outlines import find_companion, middle_of_years, read_polygons
 from gdiv.jobs.catalog_entry import describe_area, make_entry
 from gdiv.local.folder import Folder
 from gdiv.local.folder_items import describe_scenes, format_files, format_statuses, write_items
+from gdiv.local.footprints import select_useful
 
 #: Maximum time between the first and last scene of one season, days.
 ONE_SEASON = 200
@@ -76,7 +77,7 @@ def write_catalog(folder: Path, key: str, entry: dict[str, Any]) -> Path:
         if f"{first}\n" != _header(rest):
             raise StudyError(
                 f"{path} exists and would be overwritten; to use it: gdiv run {key} "
-                f"--catalog {path} --source {folder / 'items.json'}; to recreate it, remove it"
+                f"--catalog {path} --source {folder / 'items.json'}; to recreate it, rename it"
             )
     path.write_text(_header(content) + content, encoding="utf-8", newline="\n")
     return path
@@ -161,11 +162,13 @@ def describe_folder(
     folder, beside = scenes.resolve(), scenes / "outline.geojson"
     if beside.exists() and beside.resolve() != outline.resolve():
         raise StudyError(
-            f"{beside} is next to the scenes and would be used instead of {outline}; remove one "
-            "of them"
+            f"{beside} is next to the scenes and would be used instead of {outline}; move one "
+            "of them away"
         )
     listed = Folder(folder)
     table = describe_scenes(listed, bands)
+    if table.resolution.nunique() > 1:
+        table, _ = select_useful(listed, table, outline)
     print(format_files(table), format_statuses(folder, listed.statuses), sep="\n")
 
     key = key_of(folder.name)

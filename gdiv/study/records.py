@@ -31,7 +31,8 @@ from gdiv.base.safe_writing import publish, remove, remove_own, remove_parts, wr
 from gdiv.jobs.output_folder import CHECKSUM, Replaced, is_sealed, require_no_namesake, write_sealed
 
 #: ``by``, the number of the notebook; the hashes of the ``results`` and of the other ``inputs``
-#: that it had read; its own ``hash``; and from ``gdiv run`` its ``code`` and ``execution``.
+#: that it had read; its own ``hash``; and from ``gdiv run`` its ``code`` and ``execution``. An
+#: executed notebook also has the measures of the user's ``modules``.
 type Record = dict[str, Any]
 #: Folders of the records, and of the files that are being written.
 RECORDS, UNFINISHED = "records", "unfinished"
@@ -71,11 +72,14 @@ class ResultFolder:
         return storage / Path(name).name if storage else self.path / name
 
     def record(self, name: str) -> Record:
-        """Read the record of a result; empty if it has none, or a damaged one."""
+        """Read the record of a result; empty if it is missing, damaged, or a copy of another."""
         record = read_record(self._record_file(name))
         record.pop(CHECKSUM, None)
         check_format(record.get(FORMAT_KEY), self.path)
-        return record if {"by", "results", "inputs", "hash"} <= record.keys() else {}
+        is_copy = record.pop("name", name) != name
+        return (
+            record if {"by", "results", "inputs", "hash"} <= record.keys() and not is_copy else {}
+        )
 
     def records(self) -> dict[str, Record]:
         """Read the records of all results."""
@@ -112,11 +116,12 @@ class ResultFolder:
         """Apply the rule to some results; each result and each input is hashed once."""
         faults: dict[str, str] = {}
         hash_input = cache(self._hash_input) if self._hash_input else None
+        read = cache(self.record)
 
         def check(name: str) -> str:
             if name not in faults:
                 faults[name] = ""  # a reader may have made two results of each other
-                faults[name] = apply_rule(name, self.record(name))
+                faults[name] = apply_rule(name, read(name))
             return faults[name]
 
         def apply_rule(name: str, record: Record) -> str:
@@ -129,7 +134,7 @@ class ResultFolder:
             advice = ADVICE.get(maker, f"run notebook {maker} again")
 
             # 1. An earlier result that is stale comes first.
-            hashes = {earlier: self.record(earlier).get("hash") for earlier in record["results"]}
+            hashes = {earlier: read(earlier).get("hash") for earlier in record["results"]}
             for earlier, now in hashes.items():
                 if now and (fault := check(earlier)):
                     return fault
@@ -138,6 +143,8 @@ class ResultFolder:
             for earlier, now in hashes.items():
                 if now != record["results"][earlier]:
                     return f"{name} is out of date, because {earlier} has changed; {advice}"
+            if fault := self.find_changed_module(name):
+                return fault
             try:
                 inputs = record["inputs"].items()
                 changed = (kind for kind, then in inputs if hash_input and hash_input(kind) != then)
@@ -153,6 +160,13 @@ class ResultFolder:
             return f"{name} is damaged or edited: {damage}; {advice}" if damage else ""
 
         return {name: check(name) for name in names}
+
+    def find_changed_module(self, name: str) -> str:
+        """Say which of the user's modules has changed since a notebook imported it."""
+        for module, then in self.record(name).get("modules", {}).items():
+            if measure(self.path / module) != then:
+                return f"{name} is out of date, because {module} has changed; repeat gdiv run"
+        return ""
 
     def find_damage(self, name: str, is_thorough: bool = False) -> str:
         """Say how a result differs from its record."""
@@ -228,7 +242,7 @@ class ResultFolder:
     def _write_record(self, name: str, record: Record) -> None:
         self._keep_edited_record(name)
         self._record_file(name).parent.mkdir(parents=True, exist_ok=True)
-        write_sealed(self._record_file(name), record)
+        write_sealed(self._record_file(name), record | {"name": name})
 
     def _has_own_record(self, name: str) -> bool:
         """Check that a record is as gdiv wrote it; those of release 1.0 have no checksum."""

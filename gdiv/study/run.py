@@ -22,6 +22,7 @@ from gdiv.jobs.output_folder import Replaced, lock_folder
 from gdiv.raft.kept_checkpoint import list_checkpoints
 from gdiv.study import naming, opening
 from gdiv.study.executed import DECLARATION, adapt_links, trust_notebook
+from gdiv.study.own_modules import watching_imports
 from gdiv.study.parameters import (
     change_profile,
     check_parameter,
@@ -61,8 +62,9 @@ def run_study(
 ) -> Path:
     """Run the notebooks of a study from Python, as ``gdiv run`` does.
 
-    A notebook is run if its code or its parameters have changed, or if its results are missing,
-    damaged or out of date. Results that it replaces are moved to the subfolder ``replaced``.
+    A notebook is run if its code, its parameters or the modules of your own that it imports have
+    changed, or if its results are missing, damaged or out of date. Results that it replaces are
+    moved to the subfolder ``replaced``.
 
     Parameters
     ----------
@@ -278,7 +280,12 @@ class _Step:
 
         code = "" if reason == ASKED else self.code  # or else it would reuse its datasets
         replaced = results.replaced
-        runner = Runner(str(results.path), uuid4().hex, code, replaced.name, replaced.overwrite)
+        is_shipped = _read_cells(self.path) == _read_cells(
+            shipped_path("notebooks") / self.path.name
+        )
+        runner = Runner(
+            str(results.path), uuid4().hex, code, replaced.name, replaced.overwrite, is_shipped
+        )
         record: Record = {"by": self.number, "code": self.code, "parameters": self.settings}
         record |= {"results": {}, "inputs": {}}
         start = time.perf_counter()
@@ -289,6 +296,7 @@ class _Step:
             with (
                 results.writing(self.name, record) as copy,
                 environment(**{RUNNER: json.dumps(runner)}),
+                watching_imports(results.path) as record["modules"],
             ):
                 execute_notebook(self.path, Path(str(copy)), results.path, self._common | self.own)
                 record |= read_record(results.path / READ)
@@ -357,6 +365,6 @@ def copy_notebooks(folder: Path) -> None:
             write_result(target, copy, is_own=lambda _: False)
         elif target.read_bytes() not in (copy, source.read_bytes()):
             print(
-                f"kept your {target}, which differs from the original; remove it to restore the "
+                f"kept your {target}, which differs from the original; rename it to restore the "
                 "original"
             )

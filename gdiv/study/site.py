@@ -35,7 +35,7 @@ FILES = {
     "elevation": [TERRAIN_FILE],
     "stable ground": ["stable.geojson", "rock.geojson"],
     "moving ground": [UNSTABLE_FILE],
-    "note": ["NOTE.md"],
+    "note": [outlines.NOTE],
 }
 #: Keys of a glacier that count as another input than "glacier", or as none.
 OF_FILES = {"outline": {"outline", "outline_sha256", "rgi"}, "stakes": {"stakes", "stake_groups"}}

@@ -76,6 +76,8 @@ class Runner(NamedTuple):
     code: str = ""  # hash of its cells, its parameters and the package; empty to reuse nothing
     place: str = ""  # of the results that the whole command replaces
     overwrite: bool = False
+    #: The notebook is gdiv's own. Any other may compute with files and code that no record lists.
+    is_shipped: bool = False
 
 
 def read_runner(folder: Path) -> Runner:
@@ -453,10 +455,11 @@ class Study:
         return self.open(name)
 
     def _save_dataset(self, dataset: xr.Dataset, file: str) -> None:
-        """Store a dataset. What `gdiv run` had stored of a lazy one is not computed again."""
-        record = self.make_record(file) | {"save": self._count_saves(file) + 1}
+        """Store a dataset. One of gdiv's own notebooks resumes a lazy one under `gdiv run`."""
+        record = self.make_record(file)
         is_lazy = any(array.chunks for array in dataset.values())
-        attempt = hash_values(record) if record["code"] and is_lazy else ""
+        may_resume = is_lazy and self._runner.is_shipped and self._runner.code
+        attempt = hash_values(record) if may_resume else ""
         is_finished = attempt and record.items() <= self.results.record(file).items()
         if is_finished and not self.results.find_fault(file):
             self.results.note(file, record)
@@ -476,15 +479,6 @@ class Study:
                 f"{str(error).removesuffix(f'; {LEAVE_OUT}')}; run notebook 01 again (--only 01), "
                 "which leaves that scene out"
             ) from None
-
-    def _count_saves(self, file: str) -> int:
-        """Count the calls, also failed ones, with which this execution has saved a dataset.
-
-        The calls of a loop have equal inputs, so only their number tells their values apart.
-        """
-        records = map(self.results.record, (file, self.results.name_draft(file)))
-        own = (record for record in records if record.get("execution") == self._runner.execution)
-        return max((record.get("save", 0) for record in own), default=0)
 
     def make_record(self, file: str) -> Record:
         """List the inputs of a result, excluding any that were derived from that result."""

@@ -34,7 +34,7 @@ from gdiv.study.study import CHECKPOINTS, MAKERS, READ, Study
 #: Names of the results that the notebooks save; any other is the user's, or of an earlier release.
 SHIPPED = {name for names in MAKERS.values() for name in names}
 #: Remains of a checkpoint whose writing was interrupted.
-UNFINISHED_CHECKPOINT = re.compile(rf"(raft|joint){PART}")
+UNFINISHED_CHECKPOINT = re.compile(rf"(raft|joint){PART.format('part')}\.safetensors")
 
 
 def is_study(folder: Path) -> bool:
@@ -62,6 +62,7 @@ def check_study(folder: Path) -> dict[str, str]:
                 results.note(name, record, is_damaged=True)
     # An executed notebook is only behind if a reader has since run it by hand.
     stale = results.find_faults(name for name in records if not name.endswith(".ipynb"))
+    stale |= {name: results.find_changed_module(name) for name in records.keys() - stale.keys()}
     return {name: damage or stale.get(name, "") for name, damage in faults.items()}
 
 

@@ -30,6 +30,22 @@ def run(tiny):
     return run_cells
 
 
+@pytest.mark.slow
+@pytest.mark.push
+def test_a_notebook_runs_again_after_an_edit_of_a_module_that_it_imports(tiny, capsys):
+    (folder := tiny.root / "mine").mkdir()
+    code = "import sys; sys.path.append('../../mine'); import my_filter; print(my_filter.GAIN)"
+    write_notebook(folder / "09_filter.ipynb", [], code)
+    (module := folder / "my_filter.py").write_text("GAIN = 1000")
+    for _ in range(2):
+        tiny.run_in_kernels(notebooks=folder)
+    assert capsys.readouterr().out.count("up to date") == 1
+    module.write_text("GAIN = 17 * 19")
+    assert "my_filter.py has changed" in check_study(tiny.folder)["notebooks/09_filter.ipynb"]
+    tiny.run_in_kernels(notebooks=folder)
+    assert '"323' in (tiny.folder / "notebooks" / "09_filter.ipynb").read_text(encoding="utf-8")
+
+
 def install_broken_kernel(folder):
     specification = {"argv": ["/nowhere/python"], "display_name": "x", "language": "python"}
     (folder / "kernels" / "python3").mkdir(parents=True)

@@ -14,6 +14,7 @@ import gdiv
 from gdiv.base.errors import FixableError, StudyError
 from gdiv.base.files import list_files
 from gdiv.base.safe_writing import locked
+from gdiv.study import records
 from gdiv.study.run import copy_notebooks
 from gdiv.study.upkeep import check_study, was_interrupted
 
@@ -132,7 +133,8 @@ def test_damage_repeats_only_its_notebook(done):
 
 @pytest.mark.slow
 @pytest.mark.push
-def test_a_failed_notebook_reuses_its_datasets_and_a_forced_one_does_not(tiny):
+def test_a_failed_notebook_of_gdiv_reuses_its_datasets_and_a_forced_one_does_not(tiny, monkeypatch):
+    monkeypatch.setattr("gdiv.study.run.shipped_path", lambda name: tiny.root / name)
     tiny.edit("04", then=COUNTED)
     (tiny.root / "fails").touch()
     with pytest.raises(StudyError, match="AssertionError"):
@@ -142,6 +144,37 @@ def test_a_failed_notebook_reuses_its_datasets_and_a_forced_one_does_not(tiny):
     assert tiny.run() == ["04"] and (tiny.root / "calls").read_text() == "xx"
     assert tiny.run() == [] and tiny.begin("05").open("paper-predictions")
     assert tiny.run("4") == ["04"] and (tiny.root / "calls").read_text() == "xxxx"
+
+
+def test_a_failed_notebook_of_the_user_computes_its_lazy_datasets_again(done):
+    code = """
+gain = int((study.folder.parent / "gain").read_text())
+assert (study.save("mine", gain * dataset("").chunk()).v == 2).all()"""
+    done.edit("04", then=code)
+    (done.root / "gain").write_text("1000")
+    with pytest.raises(StudyError, match="AssertionError"):
+        done.run()
+    (done.root / "gain").write_text("2")
+    assert done.run() == ["04"]
+
+
+def test_a_copy_of_a_record_is_no_result(done):
+    record = done.folder / "records" / "data" / "pairs.csv.json"
+    for name in ("pairs-Copy1.csv.json", ".ipynb_checkpoints/pairs.csv-checkpoint.json"):
+        (record.parent / name).parent.mkdir(exist_ok=True)
+        shutil.copy(record, record.parent / name)
+    assert not any(check_study(done.folder).values())
+
+
+def test_the_cost_of_saving_grows_only_in_proportion_to_the_earlier_results(tiny, monkeypatch):
+    study, reads, costs = tiny.begin(), [], []
+    read = records.read_record
+    monkeypatch.setattr(records, "read_record", lambda path: reads.append(path) or read(path))
+    for number in range(40):
+        reads.clear()
+        study.save(f"variant-{number}", [number])
+        costs.append(len(reads))
+    assert costs[39] <= 4 * costs[9]
 
 
 @pytest.mark.slow
