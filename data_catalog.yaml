@@ -395,6 +395,7 @@ services:
   inventory:
     glaciers: # an unofficial mirror of RGI 7.0 (CC BY 4.0); it is rewritten at times, so it has no checksum
       - https://data.source.coop/lqgentner/rgi/v7.0/glaciers/rgi7.0-glaciers.parquet
+      - https://s3.us-west-2.amazonaws.com/us-west-2.opendata.source.coop/lqgentner/rgi/v7.0/glaciers/rgi7.0-glaciers.parquet
     names: https://data.source.coop/lqgentner/rgi/v7.0/glaciers/rgi7.0-glacier-names.parquet # 0.2 MB
     gazetteer: https://photon.komoot.io/api # names of OpenStreetMap (ODbL); the inventory has usable ones for 3 % of its glaciers
     countries: https://naciscdn.org/naturalearth/10m/cultural/ne_10m_admin_0_countries.zip # public domain

@@ -3,6 +3,7 @@
 from functools import partial
 from typing import Any
 
+import numpy as np
 import pandas as pd
 import xarray as xr
 from odc.geo.geobox import GeoBox
@@ -19,9 +20,12 @@ from gdiv.archives.stac_items import Item
 from gdiv.base.errors import InputError, listed
 from gdiv.catalog import Source
 from gdiv.geo.sensors import CLASSES
-from gdiv.pixels.arrays import Mask
+from gdiv.pixels.arrays import Image, Mask
 from gdiv.scenes.cube import hide_clouds
 from gdiv.scenes.stacking import SceneReader, check_numbers, choose_chunks, make_items, name_items
+
+#: Highest class of Sentinel-2's scene classification; the other masks consist of bits.
+LAST_CLASS = 11
 
 
 def prepare_items(
@@ -78,7 +82,8 @@ class PreparedItems:
         One STAC item for each scene that shows some ice, with the ``id`` of that scene. Further
         tiles of a scene have their own items, whose ``id`` ends in ``/2``, ``/3`` and so on.
     assets : list of str
-        The bands, followed by the cloud mask if the source has one.
+        The bands. The cloud mask is not among them, so that editing the pixel values cannot change
+        it; `calibrate` reads it for you.
     reader : callable
         The argument ``reader`` of stackstac. It reads remote files through gdiv's cache, so that
         an interrupted download resumes. It returns the stored numbers, with NaN for no data.
@@ -101,8 +106,8 @@ class PreparedItems:
         self._tiling = divide_grid(items, files, source, grid, near)
         files, bands = label_bands(files, choose_bands(files, source))
 
-        self.assets = [*bands, *(kind for kind in CLASSES if kind in set(files.band))]
-        self._files = files[files.band.isin(self.assets)]
+        self.assets = list(bands)
+        self._files = files[files.band.isin([*bands, *CLASSES])]
         self.items = make_items(self._files, grid)
         self.reader: Any = partial(SceneReader, self._tiling)
         self.chunks = choose_chunks(self._files, self._tiling)
@@ -113,7 +118,8 @@ class PreparedItems:
         Parameters
         ----------
         numbers : xarray.DataArray
-            The result of ``stackstac.stack`` for all or some of the items and assets.
+            The result of ``stackstac.stack`` for all or some of the items and assets. To edit the
+            cloud mask too, add its asset, such as ``"scl"``.
 
         Returns
         -------
@@ -123,7 +129,8 @@ class PreparedItems:
         Raises
         ------
         InputError
-            If `numbers` is on another grid, or has no band or none of the scenes.
+            If `numbers` is on another grid, has no band or none of the scenes, or has a cloud mask
+            with values that are not classes.
         """
         bands = self._list_bands(numbers)
         return hide_clouds(self._open(numbers, self._scenes, bands).drop_vars("offset"))
@@ -150,7 +157,7 @@ class PreparedItems:
         check_numbers(numbers, self._tiling.grid)
         names = [str(name) for name in numbers.band.values]
         bands = [name for name in names if name not in CLASSES]
-        if not bands or not set(names) <= set(self.assets):
+        if not bands or not set(names) <= set(self._files.band):
             raise InputError(
                 f"the stack has the assets {listed(names)}; choose among {listed(self.assets)}, "
                 "and include at least one band"
@@ -158,10 +165,31 @@ class PreparedItems:
         return bands
 
     def _open(self, numbers: xr.DataArray, scenes: pd.DataFrame, bands: list[str]) -> xr.Dataset:
-        files = self._files[self._files.band.isin(numbers.band.values)]
+        files = self._files[self._files.band.isin([*bands, *CLASSES])]
         stacked = files.scene[name_items(files).isin(numbers.id.values)]
         scenes = scenes[scenes.id.isin(stacked)]
         if scenes.empty:
             raise InputError("the stack has none of the usable scenes; stack more of the items")
+        for kind in CLASSES.keys() & set(numbers.band.values):
+            mask = numbers.sel(band=kind, drop=True)
+            checked = xr.apply_ufunc(
+                partial(_require_classes, kind=kind),
+                mask,
+                dask="parallelized",
+                output_dtypes=[mask.dtype],
+            )
+            numbers = numbers.where(numbers.band != kind, checked)
         items, source = self._archive_items, self._source
         return open_scenes(items, files, scenes, bands, source, self._tiling, numbers)
+
+
+def _require_classes(numbers: Image, kind: str) -> Image:
+    """Refuse a mask that arithmetic has changed, since all unknown classes would count as cloud."""
+    known = numbers[~np.isnan(numbers)]
+    largest = np.iinfo(np.uint16).max if CLASSES[kind].is_bits else LAST_CLASS
+    if (known != known.round().clip(0, largest)).any():
+        raise InputError(
+            f"the cloud mask {kind!r} of the stack has values that are not classes; to change the "
+            "pixel values, stack only prepared.assets"
+        )
+    return numbers

@@ -5,6 +5,7 @@ address, so that a busy server cannot change a result.
 """
 
 import gzip
+import io
 import os
 import ssl
 import sys
@@ -15,7 +16,7 @@ import zlib
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path, PurePosixPath
-from typing import BinaryIO
+from typing import Any, BinaryIO
 from urllib.parse import urlsplit
 
 import requests
@@ -41,6 +42,8 @@ BUSY = (408, 429, 500, 502, 503, 504)
 MISSING = (404, 410)
 #: Bytes that are written at a time.
 PIECE = 2**16
+#: Most bytes of one request for a part of a file; some hosts end a response after 2.3 MB.
+RANGE = 2**20
 
 
 class AddressError(OSError):
@@ -121,6 +124,27 @@ def _file_name(address: str) -> str:
     return PurePosixPath(urlsplit(address).path).name
 
 
+class _ShortRanges(io.RawIOBase):
+    """A remote file whose reads are short; a buffered reader joins them."""
+
+    def __init__(self, file: BinaryIO) -> None:
+        self._file = file
+
+    def readable(self) -> bool:
+        return True
+
+    def seekable(self) -> bool:
+        return True
+
+    def seek(self, offset: int, whence: int = os.SEEK_SET) -> int:
+        return self._file.seek(offset, whence)
+
+    def readinto(self, buffer: Any) -> int:
+        content = self._file.read(min(len(buffer), RANGE))
+        buffer[: len(content)] = content
+        return len(content)
+
+
 def read_remote[Content](url: str, read: Callable[[BinaryIO], Content]) -> Content:
     """Call `read` with a URL as a file, of which only the bytes that it reads are requested."""
     import aiohttp  # slow to import, and local scenes do not need it
@@ -138,7 +162,7 @@ def read_remote[Content](url: str, read: Callable[[BinaryIO], Content]) -> Conte
     def attempt() -> Content:
         try:
             with server.open(url, cache_type="none") as file:
-                return read(file)
+                return read(io.BufferedReader(_ShortRanges(file), buffer_size=1))
         except (FileNotFoundError, aiohttp.ClientError) as error:
             # While it opens a file, fsspec reports every failure as a missing file.
             cause = error.__cause__ if isinstance(error, FileNotFoundError) else error

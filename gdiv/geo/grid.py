@@ -6,11 +6,11 @@ north deviates from grid north by a few degrees in UTM, and by any angle on pola
 
 import math
 import re
-import shlex
 import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import lru_cache
+from pathlib import Path
 from typing import Any, cast
 
 import dask.array as da
@@ -308,15 +308,18 @@ def make_grid(
     shape: tuple[int, ...], crs: Any, transform: Affine | None, name: str, path: str = ""
 ) -> GeoBox:
     """Make the grid of an image, with a CRS without heights; `path` is its file, if it has one."""
-    edit = f"rio edit-info {shlex.quote(path)}"
+    # Editing the file itself, as `rio edit-info` does, compresses a JPEG or a JPEG 2000 again.
+    sidecar = f"save a text file {Path(path).name}.aux.xml beside it, with the line <PAMDataset>"
+    system = "<SRS>EPSG:CODE</SRS>"
     if min(shape) < 2:
         raise InputError(f"{name} has only one row or column of pixels")
     if not crs:
-        fix = f"{edit} --crs EPSG:32632" if path else "image.rio.write_crs(32632)"
-        raise InputError(f"{name} has no CRS; assign one, here UTM zone 32 north: {fix}")
+        fix = f"{sidecar}{system}</PAMDataset>" if path else 'call image.rio.write_crs("EPSG:CODE")'
+        raise InputError(f"{name} has no CRS; {fix}, where CODE is the number of its projection")
     if transform is None or transform.almost_equals(Affine.identity(), PIXEL_POSITIONS):
-        fix = f'{edit} --transform "[SIDE, 0, LEFT, 0, -SIDE, TOP]"' if path else "coordinates x, y"
-        raise InputError(f"{name} has a CRS but no positions in metres; assign them: {fix}")
+        position = "<GeoTransform>LEFT, SIDE, 0, TOP, 0, -SIDE</GeoTransform>"
+        fix = f"{sidecar}{system}{position}</PAMDataset>" if path else "assign coordinates x and y"
+        raise InputError(f"{name} has a CRS but no positions in metres; {fix}")
     return GeoBox((shape[0], shape[1]), transform, _horizontal(crs.to_wkt()))
 
 

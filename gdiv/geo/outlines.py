@@ -40,6 +40,9 @@ COMPANION_NAMES = {
     SCENE_LIST: TABLE_SUFFIXES[:4],
 }
 
+#: File beside the scenes with their credits and limitations, which reports quote.
+NOTE = "NOTE.md"
+
 #: A file, or shapes with a CRS.
 type Shapes = str | Path | gpd.GeoDataFrame | gpd.GeoSeries
 #: Distance from the images beyond which shapes are not needed, m; far above any margin of the ice.
@@ -61,6 +64,8 @@ RGI_COLUMNS = ("rgiid", "rgi_id")
 
 def find_companions(folder: Path, name: str) -> list[Path]:
     """Find the files of a name in any case and with its other suffixes, the preferred one first."""
+    if name == NOTE:  # it is published, so a private note.md must not pass for it
+        return [path for path in folder.glob("*") if path.name == NOTE and path.is_file()]
     usual = Path(name.lower())
     names = [usual.name, *(usual.stem + suffix for suffix in COMPANION_NAMES.get(name, ()))]
     files = [path for path in folder.glob("*") if path.name.lower() in names and path.exists()]

@@ -271,8 +271,8 @@ def _read_position(file: DatasetReader) -> tuple[GeoBox, str]:
         if points:  # as radar is delivered
             place = point(points[0].x, points[0].y, crs or 4326).to_crs(4326).coords[0]
             return nowhere, (
-                f"has only ground control points; use a terrain-corrected product, or replace it "
-                f"with the result of: rio warp --resampling cubic --dst-crs "
+                f"has only ground control points; use a terrain-corrected product, or a resampled "
+                f"copy from: rio warp --co compress=deflate --resampling cubic --dst-crs "
                 f"EPSG:{choose_projection(*place)} {shlex.quote(file.name)} out.tif"
             )
     try:
@@ -308,8 +308,8 @@ def _list_variables(path: Path, name: str) -> list[Layer]:
         images = [key for key in images if {"y", "x"} == set(data[key].dims[-2:])]
         if not images:
             raise InputError(
-                f"the last two dimensions of {name} are not y and x; save it again with "
-                f"dataset.transpose(..., 'y', 'x').to_netcdf(file)"
+                f"the last two dimensions of {name} are not y and x; save a copy with "
+                "dataset.transpose(..., 'y', 'x').to_netcdf('copy.nc')"
             )
         return [layer for key in images for layer in _split(data, str(key), path, grid, name)]
 

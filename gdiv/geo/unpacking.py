@@ -14,7 +14,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 
 from gdiv.base.files import cache_folder, hash_parts
-from gdiv.base.safe_writing import replacing
+from gdiv.base.safe_writing import remove_other_versions, replacing
 
 #: Folder in the user's cache.
 FOLDER = "unpacked"
@@ -23,10 +23,12 @@ FOLDER = "unpacked"
 def unpack_member(archive: Path, member: str) -> Path:
     """Return a copy of a member, which is renewed when its archive changes; else an OSError."""
     status = archive.stat()
-    identity = repr([str(archive.resolve()), member, status.st_size, status.st_mtime_ns])
-    copy = cache_folder(FOLDER) / (hash_parts(identity)[:32] + PurePosixPath(member).suffix)
+    identity = hash_parts(repr([str(archive.resolve()), member]))[:32]
+    version = f"{status.st_size}-{status.st_mtime_ns}{PurePosixPath(member).suffix}"
+    copy = cache_folder(FOLDER, identity) / version
     if copy.exists():
         return copy
+    remove_other_versions(copy)
     try:
         with (
             _open_member(archive, member) as source,

@@ -334,7 +334,7 @@ def _read_stated(folder: Path) -> dict[Path, Properties]:
     except (OSError, ValueError, LookupError, TypeError, AttributeError) as error:
         warnings.warn(
             f"the orbits in {path} are not used ({short_message(error)}); write it again with "
-            "gdiv items, or remove it",
+            "gdiv items, or move it away",
             stacklevel=4,
         )
     return stated

@@ -19,10 +19,11 @@ from gdiv.base.files import read_record
 from gdiv.base.safe_writing import free_name, write_json
 from gdiv.geo.elevation import TERRAIN_FILE
 from gdiv.geo.grid import box_polygon, crs_name, describe_difference, grid_crs
-from gdiv.geo.outlines import COMPANION_NAMES, find_companions
+from gdiv.geo.outlines import COMPANION_NAMES, NOTE, find_companions
 from gdiv.geo.sensors import CLASSES
 from gdiv.local.folder import Folder
 from gdiv.local.folder_bands import find_bands
+from gdiv.local.footprints import leave_out_blank, trace_versions
 from gdiv.local.listing import FIRST_BAND, GUESSED, Row
 from gdiv.scenes.passes import find_passes
 
@@ -71,7 +72,8 @@ def describe_scenes(folder: Folder, bands: str = "") -> pd.DataFrame:
     Each has the row of its ``classes`` or None, and in ``further`` those of its other bands.
     """
     images, *others = find_bands(folder, bands)
-    scenes = folder.add_classes(images.assign(further=_match_bands(images, others)))
+    images = leave_out_blank(folder, images.assign(further=_match_bands(images, others)))
+    scenes = folder.add_classes(images.assign(footprint=trace_versions(images)))
     folder.report_damage(scenes)
     return scenes
 
@@ -140,6 +142,9 @@ def _make_item(scene: Any, name: str) -> dict[str, Any]:
     crs = grid_crs(scene.metric)
     to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
     bounds = to_degrees.transform_bounds(*scene.metric.boundingbox)  # across 180 degrees as well
+    geometry = box_polygon(bounds)
+    if scene.footprint != scene.metric.extent:  # it decides between the versions of a scene
+        geometry = scene.footprint.to_crs(4326, wrapdateline=True).geom
     properties: dict[str, Any] = {"datetime": f"{scene.time.isoformat()}Z", "proj:epsg": crs.epsg}
     if crs.epsg is None:
         properties["proj:wkt2"] = crs.to_wkt()
@@ -158,7 +163,7 @@ def _make_item(scene: Any, name: str) -> dict[str, Any]:
         "stac_version": STAC_VERSION,
         "stac_extensions": EXTENSIONS,
         "id": name,
-        "geometry": shapely.geometry.mapping(box_polygon(bounds)),
+        "geometry": shapely.geometry.mapping(geometry),
         "bbox": list(bounds),
         "properties": properties,
         "links": [],
@@ -243,7 +248,7 @@ def _companions(folder: Path, uses: Mapping[str, str]) -> dict[str, str]:
     statuses = {
         name: uses[Path(name).stem] for name in (TERRAIN_FILE, "items.json", "catalog.yaml")
     }
-    for name in (*COMPANION_NAMES, "NOTE.md"):
+    for name in (*COMPANION_NAMES, NOTE):
         found = [path.name for path in find_companions(folder, name)]
         statuses |= dict.fromkeys(
             found[1:], f"left out, because {found[0]} is read" if found else ""

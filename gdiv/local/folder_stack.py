@@ -29,11 +29,12 @@ from gdiv.geo.grid import (
     spanning_grid,
 )
 from gdiv.geo.masks import SURROUNDINGS, UNSTABLE_FILE, draw_masks
-from gdiv.geo.outlines import find_companion, read_area
+from gdiv.geo.outlines import find_companion
 from gdiv.geo.rasters import SYNTHETIC_MARK, DamageError, check_pixels, reporting_damage
 from gdiv.geo.sensors import CLASSES
 from gdiv.local.folder import Folder
 from gdiv.local.folder_bands import find_bands
+from gdiv.local.footprints import select_useful, trace_versions
 from gdiv.local.listing import LEFT_OUT, Row, group_by
 from gdiv.scenes.cube import (
     has_lost_offset,
@@ -142,9 +143,10 @@ def open_folder(
     if outline is None:
         raise InputError(f"{folder.root} has no file named outline; name one: --outline FILE")
     when = images.time.iloc[len(images) // 2]
+    images, ice = select_useful(folder, images, outline, when)
     whole = spanning_grid(choose_pixels(list(images.metric), images.time), set(images.metric))
     images = _leave_out_coarse(folder, images, whole)
-    ice = read_area(outline, "outline", whole, when)
+    ice = ice.to_crs(grid_crs(whole).to_wkt())
     grid = crop_to_box(whole, ice.total_bounds, widen_for_stack(SURROUNDINGS, whole))
     pixels = grid.width * grid.height
     check_limit("pixels", pixels, "the outline with its surroundings")
@@ -224,7 +226,7 @@ def _order_tiles(files: pd.DataFrame, grid: GeoBox) -> pd.DataFrame:
         return files
     tiles = files[is_tiled]
     tiles = tiles.assign(
-        footprint=[each.extent.to_crs(grid_crs(grid)).geom for each in tiles.metric],
+        footprint=[each.to_crs(grid_crs(grid)).geom for each in trace_versions(tiles, grid)],
         is_native=[not describe_difference(each, grid) for each in tiles.metric],
     )
     groups = tiles.groupby(["scene", "band"])

@@ -68,7 +68,7 @@ def write_region_catalog(outlines: Path, catalog: Path, selection: Selection) ->
     elif not read_text(catalog).startswith(header):
         raise StudyError(
             f"{catalog} was made with other options ({read_text(catalog).splitlines()[0]}); use "
-            f"another folder, or remove the catalog"
+            f"another folder, or move the catalog away"
         )
     print(f"catalog: {catalog}")
 

@@ -69,20 +69,21 @@ def open_files(
     """Open ``reflectance`` (scene, band, y, x) and any classifications, without reading a pixel.
 
     `scenes` has a row for each ``scene`` of the `files`; its columns become coordinates. `numbers`
-    is the caller's own stack of these files, in place of that of `stack_files`.
+    is the caller's own stack of these files, in place of that of `stack_files`. It need not have
+    the classifications.
     """
     files = files[files.scene.isin(scenes.index) & files.band.isin([*bands, *CLASSES])]
     if numbers is None:
         numbers = stack_files(files, tiling)
-    files = files.assign(position=pd.Index(numbers.id.values).get_indexer(name_items(files)))
-    files = files[files.position >= 0]
 
     images = [_open_band(numbers, files, scenes, band) for band in bands]
     reflectance = xr.Variable.concat(images, "band").transpose("scene", "band", "y", "x")
     reflectance.attrs = {"units": "1"}
     layers = {"reflectance": reflectance}
     for kind in CLASSES.keys() & set(files.band):
-        layers[kind] = _open_band(numbers, files, scenes, kind)
+        is_given = kind in numbers.band.values
+        classes = numbers if is_given else stack_files(files[files.band == kind], tiling)
+        layers[kind] = _open_band(classes, files, scenes, kind)
 
     grid = tiling.grid
     coords: dict[Any, Any] = pixel_centres(grid) | {"band": list(bands)}
@@ -98,6 +99,8 @@ def _open_band(
 ) -> Variable:
     """Select one band of a stack, convert its numbers, and join the tiles of each scene."""
     own = files[files.band == band]
+    own = own.assign(position=pd.Index(numbers.id.values).get_indexer(name_items(own)))
+    own = own[own.position >= 0]
     stored = numbers.sel(band=band).data[own.position.to_numpy()].astype(np.float32)
     tiles = xr.Variable(("scene", "y", "x"), _to_values(stored, own.to_dict("records")))
     positions = own.groupby("scene").indices

@@ -24,7 +24,7 @@ from rasterio.io import DatasetReader
 
 from gdiv.base.errors import FixableError, list_causes, raise_if_out_of_memory, short_message
 from gdiv.base.files import cache_folder, hash_parts
-from gdiv.base.safe_writing import replacing
+from gdiv.base.safe_writing import remove_other_versions, replacing
 from gdiv.geo.buckets import bucket_options, describe_access, sign_link
 from gdiv.geo.grid import cover
 from gdiv.geo.rasters import DamageError, gdal_options, is_remote, open_raster
@@ -189,19 +189,19 @@ def _fetch_batch(file: File, tiling: Tiling, square: Square) -> Image:
     top, left = np.min(squares, axis=0)
     chunks = [(row - top, column - left) for row, column in squares]
     parts = request_numbers(with_versioned_link(file), tiling.grid_of(squares), chunks)
-    for path, numbers in zip(_cached_paths(file, tiling, squares), parts, strict=True):
+    paths = _cached_paths(file, tiling, squares)
+    remove_other_versions(paths[0].parent)
+    for path, numbers in zip(paths, parts, strict=True):
         _write_cached(path, numbers)
     return parts[squares.index(square)]
 
 
 def _cached_paths(file: File, tiling: Tiling, squares: Sequence[Square]) -> list[Path]:
-    """Name squares in the cache of this machine, which may be a worker of a cluster."""
+    """Name squares in the cache of this machine, in a folder for each file and version."""
     grid = tiling.grid
     content = [str(file[key]) for key in ("number", "band", "nodata")]
-    identity = repr(
-        [file["link"], read_version(file), *content, str(grid.crs), float(grid.affine.a)]
-    )
-    stem = cache_folder(FOLDER) / hash_parts(identity)[:32]
+    names = file["link"], read_version(file), repr([*content, str(grid.crs), float(grid.affine.a)])
+    stem = cache_folder(FOLDER).joinpath(*(hash_parts(name)[:20] for name in names))
     corners = [grid.affine @ (left, top) for top, left in map(tiling.locate, squares)]
     return [Path(f"{stem}_{east:.2f}_{north:.2f}.npz") for east, north in corners]
 
@@ -237,6 +237,7 @@ def _write_cached(path: Path, numbers: Image) -> None:
     is_whole = ((whole == numbers) & (whole > 0) | np.isnan(numbers)).all()
     packed = np.frombuffer(CODEC.encode(whole if is_whole else numbers), np.uint8)
     try:
+        path.parent.mkdir(parents=True, exist_ok=True)
         with replacing(path) as partial:
             np.savez(partial, blosc=packed)
     except OSError as error:

@@ -159,7 +159,11 @@ def _as_cube(pair: xr.Dataset) -> xr.Dataset:
             raise InputError(f"the {role} has the dimensions {image.dims}; select one band, (y, x)")
         images.append(_to_brightness(image, "spacing" in pair.attrs).drop_attrs(deep=False))
     orbits = pair.attrs.get("relative_orbits", "unknown unknown").split()
-    cube = pair.drop_vars([*ROLES, "time", "band"], errors="ignore")
+    if "orbit" in pair.coords:
+        if pair.orbit.size not in (1, 2):
+            raise InputError("the coordinate orbit of a pair needs one number, or one per image")
+        orbits = np.resize(pair.orbit.values, 2)
+    cube = pair.drop_vars([*ROLES, "time", "band", "orbit"], errors="ignore")
     cube = cube.assign(reflectance=xr.concat(images, "scene"))
     return cube.assign_coords(time=("scene", list(dates)), orbit=("scene", orbits))
 

@@ -40,7 +40,7 @@ def prepared(arguments):
 
 @pytest.mark.slow
 def test_the_cubes_are_those_of_load_stack_and_load_cube(prepared, arguments, twin, twin_cube):
-    assert prepared.assets == ["nir", "blue", "red", "scl"]
+    assert prepared.assets == ["nir", "blue", "red"]
     numbers = stack(prepared, twin["grid"])
     xr.testing.assert_identical(prepared.calibrate(numbers), gdiv.load_stack(*arguments))
     xr.testing.assert_identical(prepared.calibrate_clear(numbers), twin_cube)
@@ -53,7 +53,7 @@ def test_the_items_assets_and_numbers_of_the_call_make_the_cube(prepared, twin, 
     numbers = stack(prepared, twin["grid"], items=items, assets=["red", "nir"], sortby_date="desc")
     cube = prepared.calibrate(numbers.where(numbers.x > numbers.x[9]))
     assert cube.scene.values.tolist() == [first, second]
-    assert cube.band.values.tolist() == ["red", "nir"] and "water" not in cube
+    assert cube.band.values.tolist() == ["red", "nir"] and "water" in cube
     assert cube.reflectance[..., :10].isnull().all()
 
     expected = twin_cube.reflectance[:2, :, 10:].values
@@ -62,6 +62,25 @@ def test_the_items_assets_and_numbers_of_the_call_make_the_cube(prepared, twin, 
         cube.reflectance[:, 1, :, 10:].values[is_clear], expected[is_clear]
     )
     assert prepared.calibrate_clear(numbers).scene.values.tolist() == [first, second]
+
+
+@pytest.mark.slow
+def test_an_edit_of_the_pixel_values_leaves_the_cloud_mask_alone(prepared, twin, twin_cube):
+    numbers = stack(prepared, twin["grid"])
+    for calibrate in (prepared.calibrate, prepared.calibrate_clear):
+        usual, edited = (calibrate(each).reflectance.notnull() for each in (numbers, 2 * numbers))
+        xr.testing.assert_equal(usual, edited)
+        assert 0 < usual.mean() < 1
+
+
+@pytest.mark.slow
+def test_a_cloud_mask_that_is_stacked_too_can_be_edited_but_must_keep_classes(prepared, twin):
+    numbers = stack(prepared, twin["grid"], assets=["nir", "scl"])
+    cloudy = numbers.where((numbers.band != "scl") | (numbers.x > numbers.x[9]), 9)
+    shown = prepared.calibrate_clear(cloudy).reflectance.notnull().compute()
+    assert not shown[..., :10].any() and shown[..., 10:].any()
+    with pytest.raises(InputError, match="cloud mask .* not classes"):
+        prepared.calibrate(numbers + 100)
 
 
 @pytest.mark.parametrize(
@@ -80,7 +99,7 @@ def test_numbers_on_another_grid_are_not_read(prepared, twin):
 def test_a_stack_without_a_band_or_a_clear_scene_is_refused(prepared, twin):
     numbers = stack(prepared, twin["grid"])
     with pytest.raises(InputError, match="one band"):
-        prepared.calibrate(numbers.sel(band=["scl"]))
+        prepared.calibrate(stack(prepared, twin["grid"], assets=["scl"]))
     with pytest.raises(InputError, match="select with a list"):
         prepared.calibrate(numbers.sel(band="nir"))
     cloudy = numbers.id.isin(twin["table"].query("verdict == 'drop'").id.tolist())

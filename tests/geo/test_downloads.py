@@ -1,6 +1,7 @@
 """Download outlines from several addresses, check them, and cache them."""
 
 import hashlib
+import random
 import shutil
 from pathlib import Path
 
@@ -9,7 +10,7 @@ import pooch
 import pytest
 from stac_server import StacServer
 
-from gdiv.geo.downloads import fetch_file
+from gdiv.geo.downloads import fetch_file, read_remote
 from gdiv.geo.outlines import read_outline
 
 pytestmark = pytest.mark.usefixtures("short_waits", "use_catalog")
@@ -80,3 +81,14 @@ def test_a_password_is_refused_and_no_secret_is_shown(server, caplog):
     finally:
         pooch.get_logger().removeHandler(caplog.handler)
     assert NAME in caplog.text and "secret" not in f"{error.value} {caplog.text}"
+
+
+def test_a_long_part_of_a_remote_file_is_requested_in_short_ranges(server, tmp_path):
+    (tmp_path / "large").write_bytes(content := random.Random(0).randbytes(3_500_000))
+
+    def read(file):
+        file.seek(100)
+        return file.read(3_000_000)
+
+    assert read_remote(f"{server.url}/files/large", read) == content[100:3_000_100]
+    assert server.bytes == 3_000_000 and server.requested.count("large") >= 3

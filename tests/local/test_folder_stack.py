@@ -22,6 +22,7 @@ import gdiv
 from gdiv.base.errors import InputError
 from gdiv.command import main
 from gdiv.stack.scene_contrast import SURROUNDINGS
+from gdiv.study.of_folder import describe_folder
 
 
 @pytest.fixture
@@ -178,19 +179,41 @@ def test_a_folder_and_its_study_treat_a_coarse_scene_among_fine_ones_alike(tmp_p
     np.testing.assert_array_equal(study_stack(tmp_path).reflectance, cube.reflectance)
 
 
-@pytest.mark.parametrize(("shown", "version"), [(96, "N0500"), (48, "N0214")])
+@pytest.mark.parametrize(
+    ("shown", "height", "version"), [(96, 96, "N0500"), (48, 48, "N0214"), (48, 96, "N0214")]
+)
 @pytest.mark.slow
 def test_a_folder_and_its_study_use_the_newest_version_unless_it_shows_less(
-    tmp_path, shown, version
+    tmp_path, shown, height, version
 ):
     name = "S2A_MSIL1C_{}T102031_{}_R065_T32TLR_B08.tif"
     numbers = {"N0214": render(), "N0500": render() + 1500}
     write(tmp_path / name.format(DAYS[0], "N0214"), numbers["N0214"])
-    write(tmp_path / name.format(DAYS[0], "N0500"), numbers["N0500"][:shown], GRID[:shown, :])
+    numbers["N0500"][shown:] = 0
+    write(tmp_path / name.format(DAYS[0], "N0500"), numbers["N0500"][:height], GRID[:height, :])
     write(tmp_path / name.format(DAYS[1], "N0214"))
     expected = 1e-4 * numbers[version] - 0.1 * (version == "N0500")
     for cube in (gdiv.open_stack(tmp_path, outline=ICE), study_stack(tmp_path)):
         np.testing.assert_allclose(cube.reflectance[0, 0], expected, atol=1e-6)
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:left out 1 damaged")
+@pytest.mark.parametrize("fault", ["none", "cut", "empty", "far", "only ground"])
+def test_a_coarse_scene_sets_the_grid_only_if_it_shows_the_ice(fault, tmp_path):
+    for day in DAYS:
+        write(tmp_path / f"scene_{day}.tif")
+    grid = GRID.zoom_out(3).translate_pix(2000 * (fault == "far"), 0)
+    numbers = render(grid)
+    numbers[{"empty": 0, "only ground": 8}.get(fault, 32) :] = 0
+    path = write(tmp_path / "scene_20190803.tif", numbers, grid)
+    if fault == "cut":
+        path.write_bytes(path.read_bytes()[:-1000])
+    spacing = 30 if fault == "none" else 10
+    assert gdiv.open_stack(tmp_path, outline=ICE).spacing == spacing
+    ICE.to_file(tmp_path / "outline.geojson")
+    items = json.loads(describe_folder(tmp_path, None)[2].read_text())["features"]
+    assert len(items) == 2 + (fault == "none")
 
 
 @pytest.mark.slow

@@ -14,6 +14,7 @@ from moving_scenes import DAYS, GRID, cube, describe, open_folder, render, study
 import gdiv
 from gdiv.base.errors import InputError
 from gdiv.command import main
+from gdiv.geo.unpacking import unpack_member
 
 
 def print_statuses(folder, capsys):
@@ -190,3 +191,11 @@ def test_a_fault_of_the_table_is_named(rows, message, tmp_path):
     (tmp_path / "scenes.csv").write_text(f"file,date,orbit\n{rows}")
     with pytest.raises(InputError, match=message):
         describe(tmp_path)
+
+
+def test_only_the_latest_version_of_a_member_stays_unpacked(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    for content in (b"first", b"the second"):
+        (archive := tmp_path / "a.nc.gz").write_bytes(gzip.compress(content))
+        assert unpack_member(archive, "a.nc").read_bytes() == content
+    assert len(list(tmp_path.glob("cache/**/*.nc"))) == 1

@@ -1,5 +1,6 @@
 """Open two images as a pair, or raise one clear error."""
 
+import re
 import shutil
 import zipfile
 
@@ -128,8 +129,30 @@ def test_images_with_a_crs_but_no_positions_are_rejected(tmp_path):
     numbered = array.assign_coords(y=np.arange(80), x=np.arange(96))
     file = write_image(tmp_path / "a.tif", VALUES, transform=Affine.identity())
     for image in (array, numbered, file):
-        with pytest.raises(InputError, match="no positions .*assign"):
+        with pytest.raises(InputError, match="no positions .*(assign|aux.xml)"):
             gdiv.open_pair(image, image, dates=DATES)
+
+
+@pytest.mark.filterwarnings("ignore::rasterio.errors.NotGeoreferencedWarning")
+@pytest.mark.parametrize(
+    ("driver", "name"), [("JPEG", "a.jpg"), ("JP2OpenJPEG", "a.jp2"), ("GTiff", "a.tif")]
+)
+def test_the_advice_for_a_file_without_a_position_works_and_leaves_it_alone(driver, name, tmp_path):
+    path = tmp_path / name
+    with rasterio.open(path, "w", driver, 96, 80, 1, dtype="uint8") as file:
+        file.write(np.random.default_rng(0).integers(1, 255, (1, 80, 96), np.uint8))
+    content = path.read_bytes()
+    values = {"CODE": "32719", "LEFT": "340000", "TOP": "5090000", "SIDE": "10"}
+    if driver == "JPEG":  # without a world file, it counts as a preview
+        path.with_suffix(".jgw").write_text("10\n0\n0\n-10\n340005\n5089995\n")
+    for lack in ["no CRS"] if driver == "JPEG" else ["no CRS", "no positions"]:
+        with pytest.raises(InputError, match=lack) as refusal:
+            gdiv.open_pair(path, path, dates=DATES)
+        sidecar, line = re.search(r"file (\S+) .*line (<.*>)", str(refusal.value)).groups()
+        (tmp_path / sidecar).write_text(re.sub("|".join(values), lambda m: values[m[0]], line))
+    with rasterio.open(path) as file:
+        assert file.crs == 32719 and file.transform == Affine(10, 0, 340000, 0, -10, 5090000)
+    assert path.read_bytes() == content
 
 
 def test_files_in_an_archive_are_read_by_the_name_that_gdal_gives_them(files, tmp_path):

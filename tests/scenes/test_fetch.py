@@ -34,7 +34,7 @@ def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
     small_world.items += write_scenes(small_world.folder, ZONGO, DRY, mistaken=False)
     with pytest.warns(UserWarning, match="0 scenes .* trying the next source"):
         cube = open_glacier("Zongo", (2021, 2021))
-    assert len(list(tmp_path.glob("cache/gdiv/scenes/*"))) == 2, "only the classifications"
+    assert len(list(tmp_path.glob("cache/gdiv/scenes/**/*.npz"))) == 2, "only the classifications"
     first = cube.reflectance.values
     assert np.isfinite(first).all() and first.mean((0, 2, 3)) == pytest.approx(
         [0.4, 0.48], abs=0.04
@@ -42,7 +42,7 @@ def test_scenes_are_read_when_needed_and_only_once(small_world, tmp_path):
     take_images(small_world)
     longer = open_glacier("Zongo", (2020, 2021), fetch=True)
     assert take_images(small_world) == {"20200601", "20200801"}
-    files = list(tmp_path.glob("cache/gdiv/scenes/*"))
+    files = list(tmp_path.glob("cache/gdiv/scenes/**/*.npz"))
     assert len(files) == 12
     assert plan_glacier("Zongo", (2020, 2021)).estimate_bytes() == 0
     for file in files:
@@ -58,13 +58,16 @@ def write_uniform_noise(server, level):
 
 
 @pytest.mark.parametrize("fetches", [False, True])
-def test_a_scene_that_was_replaced_at_its_address_is_read_again(fetches, small_world):
+def test_a_scene_that_was_replaced_at_its_address_is_read_again(fetches, small_world, tmp_path):
+    cached = []
     for level in (0.3, 0.6):
         small_world.items[:] = write_uniform_noise(small_world, level)
         cube = open_glacier("Zongo", (2020, 2020), fetch=fetches)
         assert cube.reflectance.mean(["scene", "y", "x"]).values == pytest.approx(
             [level, 1.2 * level], abs=0.01
         )
+        cached.append(len(list(tmp_path.glob("cache/gdiv/scenes/**/*.npz"))))
+    assert cached[1] == cached[0] > 0, "the earlier versions are removed"
 
 
 def test_the_cache_is_used_while_the_server_of_the_files_fails(small_world):
@@ -142,7 +145,7 @@ def test_limits_and_disk_are_checked_before_any_download(wide, tmp_path, monkeyp
     monkeypatch.setitem(LIMITS, "pixels times scenes", (1000, "fewer scenes"))
     with pytest.raises(LimitError):
         wide(1000)
-    assert not list(tmp_path.glob("cache/gdiv/scenes/*"))
+    assert not list(tmp_path.glob("cache/gdiv/scenes/**/*.npz"))
 
 
 def test_threads_that_switch_within_a_header_read_their_arrays(tmp_path):
