@@ -45,7 +45,9 @@ def main(options: list[str]) -> int:
     items = describe_scenes(SCENES / GLACIER, SCENES / "sentinel-2-l1c")
     if not items.with_name(STAKES).exists():
         print("without the surveys, the study uses the speeds of the six sites in the catalog")
-    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}", "-o", str(WORKSPACE)]
+    words = ["run", GLACIER, "--source", f"{SOURCE}@{items}"]
+    if not any(option.startswith(("-o", "--output")) for option in options):
+        words += "-o", str(WORKSPACE)
     if not any(option.startswith("all_years=") for option in options):
         words += PARAMETERS
     words += options

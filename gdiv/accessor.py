@@ -87,7 +87,7 @@ class GdivAccessor:
         """
         from gdiv.maps.product_files import write_geotiffs
 
-        return write_geotiffs(self._require(), Path(folder), keep_flagged)
+        return write_geotiffs(_with_speed(self._require()), Path(folder), keep_flagged)
 
     @expanding_home
     def to_zarr(self, path: str | Path, packed: bool = False) -> Path:
@@ -116,7 +116,7 @@ class GdivAccessor:
         """
         from gdiv.maps.stores import write_zarr
 
-        return write_zarr(self._dataset, Path(path), packed)
+        return write_zarr(_with_speed(self._dataset), Path(path), packed)
 
     @expanding_home
     def to_netcdf(self, path: str | Path) -> Path:
@@ -141,7 +141,7 @@ class GdivAccessor:
         """
         from gdiv.maps.stores import write_netcdf
 
-        return write_netcdf(self._dataset, path)
+        return write_netcdf(_with_speed(self._dataset), path)
 
     @expanding_home
     def export(
@@ -200,7 +200,7 @@ class GdivAccessor:
         from gdiv.maps.exports import export_velocity
 
         options = year, grid, crs, resolution, dem, keep_flagged, overwrite
-        return export_velocity(self._require("vx", "vy"), target, Path(path), *options)
+        return export_velocity(_with_speed(self._require("vx", "vy")), target, Path(path), *options)
 
     @expanding_home
     def to_report(
@@ -222,7 +222,7 @@ class GdivAccessor:
             not.
         name : str, optional
             Name of the glacier.
-        image : ndarray, shape (H, W), optional
+        image : ndarray or xarray.DataArray, shape (H, W), optional
             Background image for the maps, on the grid of the velocity.
         stakes : pandas.DataFrame, optional
             From `gdiv.compare_with_stakes`.
@@ -241,7 +241,7 @@ class GdivAccessor:
         from gdiv.figures.report import write_report
         from gdiv.figures.report_contents import Contents, Context
 
-        velocity = self._require_map("vx", "vy", "v_error")
+        velocity = _with_speed(self._require_map("vx", "vy", "v_error"))
         context = Context(name, self._north_up(image), stakes=stakes)
         return write_report(Contents(velocity, context), Path(path))
 
@@ -621,7 +621,7 @@ class GdivAccessor:
         ----------
         max_speed : float, optional
             Upper limit of the colour scale in m/yr; by default the 98th percentile of the speed.
-        image : ndarray, shape (H, W), optional
+        image : ndarray or xarray.DataArray, shape (H, W), optional
             Background image drawn beneath the speed, such as ``pair.reference``.
         ax : array of matplotlib.axes.Axes, optional
             Axes to draw into, one per panel. By default, a new figure is created.
@@ -659,7 +659,7 @@ class GdivAccessor:
         ----------
         max_speed : float, optional
             Upper limit of the colour scale in m/yr; by default it includes all but outliers.
-        image : ndarray, shape (H, W), optional
+        image : ndarray or xarray.DataArray, shape (H, W), optional
             Background image, such as ``pair.reference``.
         ax : matplotlib.axes.Axes, optional
             Axes to draw into. By default, a new figure is created. Their data coordinates are those
@@ -737,8 +737,12 @@ class GdivAccessor:
         return explore(velocity, maps, self._north_up(image), stakes, overlay, name)
 
     def _north_up(self, image: Any) -> Any:
-        """Turn an image on the grid of the dataset in the way that `_require` turns the maps."""
-        return image[::-1] if image is not None and self._given.y[0] < self._given.y[-1] else image
+        """Turn an image without coordinates in the way that `_require` turns the maps."""
+        if image is None or "y" in getattr(image, "indexes", ()):
+            return image
+        if isinstance(image, xr.DataArray):
+            image = image.transpose(..., "y", "x", missing_dims="ignore")
+        return image[::-1] if self._given.y[0] < self._given.y[-1] else image
 
     def _require(self, *names: str) -> xr.Dataset:
         """Check that the dataset has variables, after adding those that follow from others."""
@@ -760,6 +764,12 @@ class GdivAccessor:
         for name in set(dataset.v.dims) - {"y", "x"}:
             raise ValueError(f"the dataset has several maps; choose one, such as isel({name}=0)")
         return with_own_period(dataset)
+
+
+def _with_speed(velocity: xr.Dataset) -> xr.Dataset:
+    from gdiv.maps.derived_speed import with_speed_of_components
+
+    return with_speed_of_components(velocity)
 
 
 def _finish(figure: Figure, velocity: xr.Dataset) -> Figure:

@@ -15,16 +15,16 @@ import shutil
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from gdiv.base.errors import ForeignFileError, StudyError, not_writable
+from gdiv.base.errors import ForeignFileError, InputError, StudyError, not_writable
 from gdiv.base.files import ZARR_ROOT, Location, list_files
-from gdiv.base.hashes import measure
-from gdiv.base.ownership import is_as_written, is_link, list_added, note_written
+from gdiv.base.hashes import Measure, measure
+from gdiv.base.ownership import is_as_written, is_link, is_unchanged, list_added, note_written
 
 if TYPE_CHECKING:
     from geopandas import GeoDataFrame
@@ -37,12 +37,20 @@ type IsOwn = Callable[[Path], bool]
 HEAD = 65_536
 #: Seconds between the attempts to rename a file.
 RENAME_PAUSES = (0.01, 0.05, 0.2, 1.0)
-#: What `temporary_name` adds to a name. Drivers append suffixes of their own.
-PART = r"\.\d+-\d+\.(part|old)(\..*)?"
+#: What `temporary_name` adds to a name, with a place for its state.
+PART = r"\.\d+-\d+\.({})"
+#: Ending of the lock beside a single result that is being written.
+WRITING = ".gdiv-lock"
 #: File that is locked while a command works in a folder.
 LOCK = "run.lock"
 #: Folder that keeps the files that gdiv has replaced.
 REPLACED = "replaced"
+#: Formats that gdiv writes under a name of the user's choice, by their endings.
+FORMATS = {".html": "HTML", ".htm": "HTML", ".nc": "netCDF", ".nc4": "netCDF", ".zarr": "Zarr"}
+#: Endings of pictures, documents, tables and shapes, which such a file must not have.
+OTHER_ENDINGS = re.compile(
+    r"\.(png|jpe?g|gif|svg|webp|eps|tiff?|pdf|docx|pptx|md|ipynb|csv|xlsx|(geo)?json|gpkg|shp|zip)"
+)
 #: Errors of a full disk, of a quota, and of a limit on the size of files.
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 #: Bytes with which a disk is tested after a failed write.
@@ -66,7 +74,12 @@ def write_results(
     is_noted = is_own is not is_kept_elsewhere  # a folder of results has its own record
 
     finished = {path: temporary_name(path) for path in paths}
-    try:
+    with ExitStack() as cleanup:
+        if is_noted and paths:  # a folder of results has its own lock too
+            cleanup.enter_context(_sole_writer(paths))
+        for partial in finished.values():
+            cleanup.callback(remove, partial)
+
         # 2. Finish every new file beside its place. The earlier ones can be read meanwhile.
         for partial, content in zip(finished.values(), contents.values(), strict=True):
             _write_content(partial, content)
@@ -74,17 +87,29 @@ def write_results(
 
         # 3. Only then move the earlier files aside. Those that may have been edited are kept.
         place = folder / name_place(folder)
-        edited = [path for path in (*paths, *stale) if is_noted and _may_be_edited(path)]
+        earlier = (*paths, *stale) if is_noted else ()
+        edited = [path for path in earlier if _may_be_edited(path, measures.get(path, []))]
         _swap_together(finished, stale, {path: place / path.relative_to(folder) for path in edited})
-    finally:
-        for partial in finished.values():
-            remove(partial)
 
     for path, measured in measures.items():
         note_written(path, measured)
     if edited:
         print(f"earlier files that you may have edited are kept in {place}")
     return paths
+
+
+@contextmanager
+def _sole_writer(paths: list[Path]) -> Iterator[None]:
+    """Wait for other writers of some files, and remove the temporary files of a killed one."""
+    lock = paths[0].with_name(f"{paths[0].name}{WRITING}")
+    was_killed = lock.exists()
+    lock.parent.mkdir(parents=True, exist_ok=True)
+    with _holding(lock, is_patient=True) as is_locked:
+        for path in paths if was_killed and is_locked else []:
+            remove_parts(path.parent, [path.name], "part")
+        yield
+        for path in paths if was_killed and is_locked else []:  # only now are they replaced
+            remove_parts(path.parent, [path.name], "old")
 
 
 def _write_content(path: Path, content: Content) -> None:
@@ -113,8 +138,11 @@ def _require_space(failed: Path) -> None:
             raise OSError(error.errno, error.strerror, str(failed.parent)) from None
 
 
-def _may_be_edited(path: Path) -> bool:
-    return path.exists() and not _is_empty(path) and not is_as_written(path)
+def _may_be_edited(path: Path, new: Measure) -> bool:
+    """Check whether replacing a file by one with the `new` measure could lose an edit."""
+    if not path.exists() or _is_empty(path):
+        return False
+    return not (is_as_written(path) or is_unchanged(path, new, is_thorough=True))
 
 
 def _is_empty(path: Path) -> bool:
@@ -134,6 +162,16 @@ def write_result(path: str | Path, content: Content, is_own: IsOwn) -> Path:
     target = path.resolve()
     write_results(target.parent, {target.name: content}, is_own)
     return path
+
+
+def require_ending(path: str | Path, ending: str) -> None:
+    """Refuse a path whose ending is that of another format than the one that is written."""
+    own, given = FORMATS[ending], Path(path).suffix.lower()
+    if FORMATS.get(given, own) != own or OTHER_ENDINGS.fullmatch(given):
+        raise InputError(
+            f"{path} has the ending of another format, but this result can only be saved as {own}; "
+            f"name it {Path(path).with_suffix(ending).name}"
+        )
 
 
 def require_replaceable(path: Path, is_own: IsOwn) -> None:
@@ -262,11 +300,15 @@ def _move_by_copying(source: Path, target: Path) -> None:
     remove(source)
 
 
-def remove_parts(folder: Path, names: Iterable[str]) -> None:
-    """Remove what a killed `replacing` has left of some files; the folder must be locked."""
-    stems = "|".join(re.escape(each) for name in names for each in (name, Path(name).stem))
-    for path in list(folder.glob("*")):
-        if re.fullmatch(f"({stems}){PART}", path.name):
+def remove_parts(folder: Path, names: Collection[str], states: str = "part|old") -> None:
+    """Remove what a killed `replacing` has left of some files, which must be locked."""
+    # `temporary_name` keeps the suffix, so other formats of the same stem are spared.
+    mark = f"({PART.format(states)})+"
+    forms = [f"{re.escape(name.stem)}{mark}{re.escape(name.suffix)}" for name in map(Path, names)]
+    forms += [f"{re.escape(name)}{mark}" for name in names]
+    pattern = re.compile(rf"({'|'.join(forms)})([.-].*)?")  # drivers append suffixes of their own
+    for path in list(folder.glob("*")) if names else []:
+        if pattern.fullmatch(path.name):
             remove_own(path)
 
 
@@ -298,6 +340,14 @@ def remove_own(path: Location) -> None:
         (path / name).unlink()
     if isinstance(path, Path):
         remove_empty_folders(path)
+
+
+def remove_other_versions(current: Path) -> None:
+    """Remove all that lies beside the `current` version of a cached file or folder."""
+    for other in current.parent.glob("*"):
+        if not other.name.startswith(current.stem):  # another process may be writing this version
+            with suppress(OSError):  # Windows keeps a file that is open
+                remove(other)
 
 
 def remove_scratch(store: Path) -> None:
@@ -381,26 +431,39 @@ def locked(folder: Path) -> Iterator[None]:
     The operating system releases the lock when the process ends for any reason, so a killed run
     leaves no stale lock.
     """
-    from filelock import FileLock, Timeout  # slow to import
+    from filelock import Timeout  # slow to import
 
-    lock = FileLock(folder / LOCK, blocking=False)
-    try:
-        with suppress(FileNotFoundError):  # another run has just ended
-            require_replaceable(folder / LOCK, is_own=lambda _: False)  # a lock is an empty file
-        lock.acquire()
-    except Timeout:
-        raise StudyError(
-            f"{folder} is in use by another run; wait for it, stop it, or name another folder: "
-            "-o DIR"
-        ) from None
-    except ForeignFileError:
-        raise
-    except OSError as error:
-        if error.errno not in (errno.ENOLCK, errno.ENOTSUP):  # some network disks have no locks
+    with ExitStack() as held:
+        try:
+            held.enter_context(_holding(folder / LOCK, is_patient=False))
+        except Timeout:
+            raise StudyError(
+                f"{folder} is in use by another run; wait for it, stop it, or name another folder: "
+                "-o DIR"
+            ) from None
+        except ForeignFileError:
+            raise
+        except OSError as error:
             raise not_writable(folder, error) from None
-    try:
         yield
+
+
+@contextmanager
+def _holding(path: Path, is_patient: bool) -> Iterator[bool]:
+    """Lock a file that exists only meanwhile; yield False on a network disk that has no locks."""
+    from filelock import FileLock
+
+    lock = FileLock(path, blocking=is_patient)
+    with suppress(FileNotFoundError):  # another run has just ended
+        require_replaceable(path, is_own=lambda _: False)  # a lock is an empty file
+    try:
+        lock.acquire()
+    except OSError as error:
+        if error.errno not in (errno.ENOLCK, errno.ENOTSUP):
+            raise
+    try:
+        yield lock.is_locked
     finally:
         with suppress(OSError):  # Windows refuses it, but removes the file with the lock
-            (folder / LOCK).unlink()
+            path.unlink()
         lock.release()

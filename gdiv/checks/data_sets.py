@@ -209,7 +209,7 @@ def _copy_scenes(scenes: Path, folder: Path, credit: str) -> None:
     _, changed, absent = filecmp.cmpfiles(scenes, folder, names, shallow=False)
     if changed:
         raise DataError(
-            f"{folder / changed[0]} differs from the sample; remove it, or write the sample to "
+            f"{folder / changed[0]} differs from the sample; move it away, or write the sample to "
             "another folder"
         )
     if not (folder / NOTE).exists():  # first, since it marks a folder that may be completed

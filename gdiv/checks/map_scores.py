@@ -74,7 +74,7 @@ def select_sites(
     sites = average_surveys(surveys, glacier.crs)
     is_on_ice = np.ones(len(sites), bool)
     for years in (0, 0.5):
-        x, y = (sites[axis] - years * sites[f"v{axis}"].fillna(0) for axis in "xy")
+        x, y = (sites[axis] + years * sites[f"v{axis}"].fillna(0) for axis in "xy")
         column, row = np.floor(~grid.affine @ (x.to_numpy(), y.to_numpy()))
         is_on_ice &= (column >= 0) & (column < grid.width) & (row >= 0) & (row < grid.height)
         is_on_ice &= shapely.contains_xy(ice, *(grid.affine @ (column + 0.5, row + 0.5)))
@@ -90,8 +90,9 @@ def select_sites(
 def average_surveys(surveys: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
     """Average surveys by the name of their stake, each weighted by its duration.
 
-    ``x`` and ``y`` are the middle of the paths, and ``vx`` and ``vy`` are along the axes of the
-    map. Surveys without a direction have only a ``speed``, and their first position.
+    ``x`` and ``y`` lie half a year upstream of the middle of the paths, which is where an annual
+    survey starts. ``vx`` and ``vy`` are along the axes of the map. Surveys without a direction
+    have only a ``speed``, and their first position.
     """
     table = surveys.geometry.to_crs(crs).get_coordinates()
     if surveys.empty or not has_vectors(surveys):
@@ -106,6 +107,7 @@ def average_surveys(surveys: gpd.GeoDataFrame, crs: int | str) -> pd.DataFrame:
     years = (surveys.end - surveys.start) / YEAR
     weights = years / years.groupby(surveys["name"]).transform("sum")
     sites = table.mul(weights, axis=0).groupby(surveys["name"]).sum(min_count=1)
+    sites[["x", "y"]] -= sites[["vx", "vy"]].to_numpy() / 2
     return sites.assign(speed=np.hypot(sites.vx, sites.vy))
 
 
@@ -133,8 +135,8 @@ def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: int | str
     velocity : xarray.Dataset
         ``vx`` and ``vy`` in m/yr, and optionally ``v_error``.
     sites : pandas.DataFrame
-        The mean survey of each stake: its position ``x`` and ``y``, its ``speed``, and ``vx`` and
-        ``vy``, which are NaN without a direction.
+        The mean annual survey of each stake: its surveyed position ``x`` and ``y`` at the start of
+        the year, its ``speed``, and ``vx`` and ``vy``, which are NaN without a direction.
     crs : int or str
         Projection of the map and of the sites.
 
@@ -157,8 +159,9 @@ def compare_with_sites(velocity: xr.Dataset, sites: pd.DataFrame, crs: int | str
     """
     # A vector is stored at the start of the path whose mean it is.
     travel = velocity.attrs.get("travel_years", velocity.attrs.get("longest_years", 1))
-    middles = sites[["x", "y"]].to_numpy(float)
-    starts = middles - sites[["vx", "vy"]].fillna(0).to_numpy(float) * travel / 2
+    vectors = sites[["vx", "vy"]].fillna(0).to_numpy(float)
+    middles = sites[["x", "y"]].to_numpy(float) + vectors / 2
+    starts = middles - vectors * travel / 2
     field = field_around(without_years(velocity), np.concatenate([middles, starts]), crs)
     is_inside = field.contains(middles)
     sites, starts = sites[is_inside], starts[is_inside]

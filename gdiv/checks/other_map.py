@@ -14,10 +14,11 @@ from odc.geo.geobox import GeoBox
 from gdiv.base.errors import InputError, redacted, short_message
 from gdiv.catalog import ItsLive
 from gdiv.geo.grid import pixel_centres
-from gdiv.geo.regridding import open_map
+from gdiv.geo.regridding import open_map, read_part
 from gdiv.maps.field import Field
-from gdiv.maps.overlays import SPEED, read_map
+from gdiv.maps.overlays import SPEED, convert_map
 from gdiv.maps.uncertainty import format_value
+from gdiv.maps.units import is_unstated
 from gdiv.pixels.arrays import Image
 
 #: Most pixels along a side on which a map is kept; published maps are coarser than the scenes.
@@ -31,6 +32,7 @@ HIGH_MOUNTAIN_ASIA = "14"
 MOSAICS = {"13": HIGH_MOUNTAIN_ASIA, "15": HIGH_MOUNTAIN_ASIA, "16": ""}
 #: Latitude north of which western Canada is in the mosaic of Alaska, as OGGM reads it.
 ALASKAN = 55
+NO_UNIT = "; that file states no unit, so its values were read as m/yr"
 
 
 class OtherMap(NamedTuple):
@@ -39,6 +41,7 @@ class OtherMap(NamedTuple):
     label: str
     period: str
     speed: xr.DataArray
+    has_unit: bool = True
 
     def at(self, places: xr.Dataset) -> Image:
         """Read the speed at the pixels of a map, or at the points of a profile."""
@@ -56,7 +59,7 @@ class OtherMap(NamedTuple):
             f"{'faster' if shared.mean() > 0 else 'slower'} on average than {self.label} "
             f"({self.period}), which covers {100 * shared.size / differences.size:.0f} % of the "
             "trusted ice; the median absolute difference is "
-            f"{format_value(np.median(abs(shared)))} m/yr"
+            f"{format_value(np.median(abs(shared)))} m/yr{'' if self.has_unit else NO_UNIT}"
         )
 
 
@@ -66,14 +69,16 @@ def read_other_map(
     """Read a map of speed over a grid; with `on_map`, its lengths are those of its projection."""
     grid = grid.zoom_to(MAX_SIDE) if max(grid.shape.yx) > MAX_SIDE else grid
     try:
-        speed = read_map(location, SPEED, grid)
+        part = read_part(location, SPEED.names, grid)
+        speed = convert_map(part, SPEED, grid)
         speed = speed / _scale_of(location, grid) if on_map else speed
     except (OSError, ValueError) as error:
         raise InputError(f"{label} could not be read: {redacted(short_message(error))}") from None
     if np.isnan(speed).all():
         raise InputError(f"{label} has no speed over the glacier")
+    has_unit = not is_unstated(part.unit)
     located = xr.DataArray(speed, pixel_centres(grid), ("y", "x"))
-    return OtherMap(label, period or "period not stated", located)
+    return OtherMap(label, period or "period not stated", located, has_unit)
 
 
 def _scale_of(location: str, grid: GeoBox) -> float:
@@ -109,7 +114,8 @@ def fetch_mosaic(
         is_open = region == HIGH_MOUNTAIN_ASIA
         label = "ITS_LIVE, whose scale is uncertain by 10 % here" if is_open else "ITS_LIVE"
         with rasterio.Env(**IMPATIENT):
-            return read_other_map(address, label, service.mosaic_period, grid, not is_open)
+            mosaic = read_other_map(address, label, service.mosaic_period, grid, not is_open)
+        return mosaic._replace(has_unit=True)  # its guide states m/yr
     except InputError as error:
         warnings.warn(f"{error}; to compare with a map, add --compare FILE", stacklevel=2)
         return None

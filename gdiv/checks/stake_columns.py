@@ -10,15 +10,16 @@ import numpy as np
 import pandas as pd
 import pyproj
 
-from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.base.errors import InputError, listed
 from gdiv.checks.surveys import (
     StakeError,
     survey_year,
 )
+from gdiv.geo.axes import LENGTHS
 from gdiv.geo.dates import DateError, day_comes_first, parse_date, plain_text
 from gdiv.geo.grid import Box, box_polygon
 from gdiv.geo.tables import Sheet, Table, as_text
+from gdiv.maps.units import metres_per_year
 
 STAKE = "(stakes?|poles?|point|site|station|marker|pegel|stangen?|punkt|balise|palina|messpunkt)"
 DATE = "(date|datum|time|t|day)"
@@ -56,9 +57,6 @@ HEADINGS = {
 CRS_NAMES = {"wgs84": "4326", "lv95": "2056", "ch1903+": "2056", "lv03": "21781", "ch1903": "21781"}
 #: A CRS given by its code, as WKT or for PROJ. pyproj would guess the meaning of a mere name.
 CRS_FORM = re.compile(r"(\w+:)?\d+|.*[\[=].*", re.DOTALL)
-#: Units of length in metres, and of time in years.
-LENGTHS = {"mm": 0.001, "cm": 0.01, "m": 1.0, "km": 1000.0}
-TIMES = {"a|y|yr|years?|an|jahr": 1.0, "d|days?|tag|jour": 1 / DAYS_PER_YEAR}
 #: Degrees, optionally with minutes and seconds, and a sign or a hemisphere.
 PART = r"(\d+(?:\.\d*)?(?:e[+-]?\d+)?)"
 ANGLE = re.compile(
@@ -177,19 +175,18 @@ def _read_degrees(cell: object) -> float:
 
 def _speed_factor(unit: str) -> float:
     """Factor to m/yr of a unit such as "m/a", "m yr-1" or "cm per day"; 1 if empty."""
-    text = plain_text(unit or "m/yr")
-    for time, years in TIMES.items():
-        pattern = rf"([ckm]?m)(?:et[er]{{2}}s?)?[\W_]*(?:per|pro|par)?[\W_]*(?:{time})(?:\^?-1)?"
-        if match := re.fullmatch(pattern, text):
-            return LENGTHS[match[1]] / years
-    raise ValueError(f"has the unknown unit '{unit}'; write a number in m/yr")
+    try:
+        return metres_per_year(unit)
+    except InputError:
+        raise ValueError(f"has the unknown unit '{unit}'; write a number in m/yr") from None
 
 
 def _length_factor(unit: str) -> float:
     """Factor to metres of a unit such as "cm"; 1 if empty."""
-    if unit and unit not in LENGTHS:
-        raise ValueError(f"has the unknown unit '{unit}'; write a number in metres")
-    return LENGTHS[unit or "m"]
+    for pattern, metres in LENGTHS.items():
+        if re.fullmatch(pattern, unit or "m"):
+            return metres
+    raise ValueError(f"has the unknown unit '{unit}'; write a number in metres")
 
 
 def is_glamos(sheet: Sheet) -> bool:

@@ -186,7 +186,7 @@ VELOCITY = together(
 STACK = together(
     text("--stakes", "FILE", "stake or GPS measurements to validate each year against"),
     text("--dem", "FILE", "elevation model, used to flag vectors that point uphill"),
-    text("--compare", "FILE", "another speed map, to plot beside the centreline profile"),
+    text("--compare", "FILE", "another speed map, in m/yr unless the file states its unit"),
     text("--compare-period", "TEXT", "period that the other map covers, such as '2017 to 2018'"),
     flag("--no-fill", "leave gaps instead of filling them from the smoothness prior"),
     CLUSTER,

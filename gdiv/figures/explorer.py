@@ -13,7 +13,8 @@ import xarray as xr
 
 from gdiv.base.errors import require_installed
 from gdiv.base.files import expanding_home
-from gdiv.base.safe_writing import has_mark, write_result
+from gdiv.base.safe_writing import has_mark, require_ending, write_result
+from gdiv.figures.background import place_image
 from gdiv.figures.explorer_data import collect_maps, select_shown
 from gdiv.figures.explorer_stakes import collect_stakes
 from gdiv.figures.markup import Html, embed_json, embed_page, fill_page, join, read_web, tag
@@ -72,6 +73,7 @@ class InteractiveMap:
         Path
             The file.
         """
+        require_ending(path, ".html")
         return write_result(path, self.page, has_mark(MARK))
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
@@ -149,13 +151,7 @@ def _is_same_axis(first: xr.DataArray, second: xr.DataArray) -> bool:
 
 def _as_scene(image: Any, velocity: xr.Dataset) -> xr.DataArray:
     """Give an image the coordinates of the velocity, without reading it."""
-    shape = velocity.sizes["y"], velocity.sizes["x"]
-    if np.shape(image) != shape:
-        raise ProductError(
-            f"the image has the shape {np.shape(image)}; pass one band on the grid of the "
-            f"velocity, {shape}"
-        )
-    values = image.data if isinstance(image, xr.DataArray) else image
+    values = place_image(image, velocity)
     return xr.DataArray(values, {"y": velocity.y.values, "x": velocity.x.values}, ("y", "x"))
 
 

@@ -12,7 +12,7 @@ import shapely
 import xarray as xr
 
 from gdiv.base.errors import counted
-from gdiv.base.safe_writing import has_mark, write_result
+from gdiv.base.safe_writing import has_mark, require_ending, write_result
 from gdiv.figures.animation import show_motion
 from gdiv.figures.markup import Html, embed_json, fill_page, join, read_web, tabulate, tag
 from gdiv.figures.report_contents import CENTRELINE, PICTURES, PROFILE, REPORT, Contents, Context
@@ -60,6 +60,7 @@ EXPLANATION = (
 
 def write_report(contents: Contents, path: Path) -> Path:
     """Write the report of one velocity; it replaces only another report."""
+    require_ending(path, ".html")
     return write_result(path, render_report(contents), has_mark(MARK))
 
 

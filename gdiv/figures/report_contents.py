@@ -10,6 +10,7 @@ import pandas as pd
 import xarray as xr
 
 from gdiv.checks.other_map import OtherMap
+from gdiv.figures.background import place_image
 from gdiv.maps.areas import average_years
 from gdiv.maps.centrelines import find_centreline, sample_profile
 from gdiv.maps.field import Field, ProductError
@@ -47,6 +48,8 @@ class Context:
     other_map: OtherMap | None = None
     #: Texture of each summer (season, y, x) with its ``time``, north up, on a part of the ice.
     summers: xr.DataArray | None = None
+    #: The report of a large map shows only every n-th row and column.
+    step: int = 1
 
 
 class Contents:
@@ -98,13 +101,7 @@ class Contents:
 def _upright_image(image: Image | None, velocity: xr.Dataset) -> Image | None:
     if image is None:
         return None
-    image = np.asarray(image, np.float32)
-    shape = (velocity.sizes["y"], velocity.sizes["x"])
-    if image.shape != shape:
-        raise ProductError(
-            f"the image has the shape {image.shape}; pass one band on the grid of the velocity, "
-            f"{shape}"
-        )
+    image = np.asarray(place_image(image, velocity), np.float32)
     if not np.isfinite(image).any():
         return None
     return image[::-1] if velocity.y[0] < velocity.y[-1] else image

@@ -41,7 +41,10 @@ LEVELS = 255
 NODES = 17
 #: Maps of change: their labels and units.
 CHANGES = {"v_trend": ("Trend", "m/yr per year"), "v_seasonal": ("Summer − winter", "m/yr")}
-OF_CHANGE = "The uncertainty of a single year excludes the error that all years share."
+YEAR_ERROR = (
+    "Much of the uncertainty of a year is common to all years, so their differences are known "
+    "better than these bars suggest. To test a change at this point, use gdiv series."
+)
 
 
 class Reading(NamedTuple):
@@ -77,12 +80,11 @@ def collect_map(
     # 1. Read the mean, each year and the maps of change.
     vx, vy, error, flags = (read(velocity, name) for name in ("vx", "vy", "v_error", "flags"))
     speeds = [Reading("Speed", "m/yr", np.hypot(vx, vy), error, flags)]
-    of_change = all("v_change_error" in own for own in years)
     for own in years:
         year = int(own["year"])
         period = format_period(*(pd.Timestamp(own[end].values[()]) for end in ("start", "end")))
         speed = np.hypot(read(own, "vx"), read(own, "vy"))
-        errors = read(own, "v_change_error" if of_change else "v_error")
+        errors = read(own, "v_error")
         speeds.append(Reading(str(year), "m/yr", speed, errors, read(own, "flags"), year, period))
     others = [
         Reading(*CHANGES[name], read(velocity, name), read(velocity, f"{name}_error"), flags)
@@ -90,7 +92,7 @@ def collect_map(
     ]
 
     # 2. Paint the layers, and find the direction of the ice that moves clearly.
-    views = _paint_speeds(speeds, of_change)
+    views = _paint_speeds(speeds)
     views += [_paint_change(each, number) for number, each in enumerate(others, len(speeds))]
     turns = np.round(np.arctan2(-vy, vx) / (2 * np.pi) * LEVELS) % LEVELS
     arrows = np.where(speeds[0].values > 2 * error, turns, LEVELS)
@@ -104,7 +106,7 @@ def collect_map(
         "cells": ice.shape[::-1],
         "ice": to_base64(np.packbits(ice).tobytes()),
         "readings": [_encode_reading(each, ice) for each in (*speeds, *others)],
-        "yearError": OF_CHANGE if of_change else "",
+        "yearError": YEAR_ERROR if all("v_change_error" in own for own in years) else "",
         "views": views if np.isfinite(speeds[0].values).any() else [],
         "arrows": _encode(arrows[ice], "u1"),
         "doubts": [(FLAGS[name], label) for name, label in DOUBTS.items()],
@@ -121,12 +123,10 @@ def _choose_step(ice: Mask, readings: int, max_side: int) -> int:
     return step
 
 
-def _paint_speeds(speeds: list[Reading], of_change: bool) -> list[dict[str, Any]]:
-    """Make the views of the speed and of its error; all years share one scale.
-
-    Their errors of change are far smaller than the error of the mean, which has a scale of its own.
-    """
-    mean, *years = speeds
+def _paint_speeds(speeds: list[Reading]) -> list[dict[str, Any]]:
+    """Make the views of the speed and of its error; the mean and all years share their scales."""
+    mean = speeds[0]
+    of_error = Normalize(0, max(largest_value(each.errors) for each in speeds))
     of_speed = speed_norm(mean.values, max(largest_value(each.values) for each in speeds))
     layers: dict[str, list[dict[str, Any]]] = {"Speed": [], "Error": []}
     for number, each in enumerate(speeds):
@@ -134,10 +134,7 @@ def _paint_speeds(speeds: list[Reading], of_change: bool) -> list[dict[str, Any]
         period = f", {each.period}" if each.period else ""
         title = f"Speed (m/yr){period}"
         layers["Speed"].append(shared | _describe_layer(title, each.values, SPEED, of_speed))
-        alike = speeds if not of_change else years if each.year else [mean]
-        of_error = Normalize(0, max(largest_value(other.errors) for other in alike))
-        error = "Uncertainty of the change" if each.year and of_change else "Error"
-        title = f"{error} (m/yr, 1 sigma){period}"
+        title = f"Error (m/yr, 1 sigma){period}"
         layers["Error"].append(shared | _describe_layer(title, each.errors, QUANTITY, of_error))
     return [
         _describe_view("Speed", SPEED, layers["Speed"]),

@@ -208,14 +208,19 @@ def show_change(contents: Contents) -> Html:
         return Html()
     years = contents.years[["year", "start", "end", "v", "error", "doubted"]]
     rows = [
-        (year, format_period(start, end), format_value(speed, error), f"{100 * doubted:.0f} %")
+        (
+            year,
+            format_period(start, end),
+            *map(format_value, (speed, error)),
+            f"{100 * doubted:.0f} %",
+        )
         for year, start, end, speed, error, doubted in years.itertuples(index=False)
     ]
     series = (
         "Each row is the mean over the same area of trusted ice. The last column gives the "
-        "percentage of that area which is hidden or flagged in that year. Use these uncertainties "
-        "to compare years with each other. They exclude the error that all years share, which is "
-        "included in the uncertainty of the mean speed at the top of this page."
+        "percentage of that area which is hidden or flagged in that year. Use the uncertainty of "
+        "the change to compare years with each other. It excludes the error that all years share, "
+        "which is included in the uncertainty of the mean speed at the top of this page."
     )
     if is_early_stack(velocity.attrs) and states_change(velocity):
         series += " The release that solved this stack included uphill vectors in these means."
@@ -228,7 +233,9 @@ def show_change(contents: Contents) -> Html:
         ),
     }
     return join(
-        tabulate(["year", "period", "speed, m/yr", "not confirmed"], rows),
+        tabulate(
+            ["year", "period", "speed, m/yr", "uncertainty of its change", "not confirmed"], rows
+        ),
         tag("p", series),
         *(show_picture(pictures.get(name), caption) for name, caption in captions.items()),
     )
@@ -291,7 +298,7 @@ def describe_methods(contents: Contents) -> Html:
     attributes = contents.velocity.attrs
     software = str(attributes.get("source", ""))
     if software.startswith("gdiv") or "scene_dates" in attributes:
-        text = write_paragraph(contents.field)
+        text = write_paragraph(contents.field, contents.context.step)
         references = [each for cited, each in REFERENCES.items() if cited in text]
         references.append(f"The gdiv developers. {software or 'gdiv'} (software).")
         missing = _list_missing(contents.field)
@@ -321,15 +328,18 @@ def list_credits(field: Field, stated: Sequence[str]) -> list[str]:
     return credits
 
 
-def write_paragraph(field: Field) -> str:
-    """State the software, the scenes, the model, the resolution and the use of the flags."""
+def write_paragraph(field: Field, step: int = 1) -> str:
+    """State the software, the scenes, the model, the resolution and the use of the flags.
+
+    The field has every `step`-th row and column of the map.
+    """
     attributes = field.dataset.attrs
     sentences = [
         f"We measured the surface velocity with {attributes.get('source', 'gdiv')}, which extends "
         "the work of Tlhomole et al. (2023).",
         *_describe_scenes(field),
         *(_describe_stack(field) if _is_one_fit(attributes) else [_describe_other(attributes)]),
-        _describe_grid(field),
+        _describe_grid(field, step),
         *_describe_flags(field),
     ]
     if verdict := attributes.get("verdict"):
@@ -435,10 +445,11 @@ def _describe_other(attributes: Attributes) -> str:
     )
 
 
-def _describe_grid(field: Field) -> str:
-    text = f"The map has pixels of {field.spacing:g} m ({field.crs.name})"
-    solved = field.dataset.attrs.get("solved_pixel", field.spacing)
-    if abs(solved / field.spacing - 1) > 0.01:
+def _describe_grid(field: Field, step: int) -> str:
+    spacing = field.spacing / step
+    text = f"The map has pixels of {spacing:g} m ({field.crs.name})"
+    solved = field.dataset.attrs.get("solved_pixel", spacing)
+    if abs(solved / spacing - 1) > 0.01:
         text += f", and was solved on pixels of up to {solved:g} m"
     if resolution := median_resolution(field.dataset):
         text += (

@@ -21,6 +21,7 @@ from matplotlib.ticker import MaxNLocator
 
 from gdiv.base.escaping import escape_figure
 from gdiv.checks.stake_files import RESURVEYED, Where, read_where
+from gdiv.figures.background import place_image
 from gdiv.figures.graphs import state_change
 from gdiv.figures.method_names import method_label
 from gdiv.figures.style import (
@@ -60,12 +61,14 @@ from gdiv.figures.style import (
     take_axis,
     thin_image,
 )
+from gdiv.maps.derived_speed import with_speed_of_components
 from gdiv.maps.field import ProductError, find_ice
 from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, share_flagged
 from gdiv.maps.overlays import CHECK_PLACE, Places
 from gdiv.maps.standard_form import standardise_velocity
 from gdiv.maps.stores import north_up
 from gdiv.maps.units import in_metres_per_year
+from gdiv.maps.years import without_years
 from gdiv.pixels.arrays import Image, Mask
 
 #: Longer side of the large map, inches.
@@ -133,7 +136,8 @@ def plot_speed_map(
     >>> from gdiv.study import examples  # small synthetic inputs
     >>> figure = gdiv.figures.plot_speed_map(examples.velocity(), max_speed=40)
     """
-    velocity = north_up(standardise_velocity(velocity))
+    velocity = north_up(with_speed_of_components(standardise_velocity(without_years(velocity))))
+    image = place_image(image, velocity)
     points = None if stakes is None else _read_shown(stakes, "stake", "Point", velocity)
     lines = None if gates is None else _read_shown(gates, "gate", "LineString", velocity)
     ice = find_ice(velocity)
@@ -203,7 +207,8 @@ def plot_velocity(
     >>> from gdiv.study import examples  # small synthetic inputs
     >>> figure = gdiv.figures.plot_velocity(examples.velocity(), max_speed=40)
     """
-    velocity = standardise_velocity(velocity)
+    velocity = north_up(with_speed_of_components(standardise_velocity(without_years(velocity))))
+    image = place_image(image, velocity)
     speed, error = velocity.v.values, velocity.v_error.values
     limit = largest_value(speed, 98) if max_speed is None else max_speed
     layers = {
@@ -265,6 +270,7 @@ def plot_trend(
     if not has_trend(velocity):
         raise ProductError("the velocity has no trend; solve a stack of three or more summers")
     velocity = north_up(standardise_velocity(velocity))
+    image = place_image(image, velocity)
     ice = thin_image(find_ice(velocity))
     trend = np.where(ice, thin_image(velocity.v_trend.values), np.nan)
     error = np.where(ice, thin_image(velocity.v_trend_error.values), np.nan)

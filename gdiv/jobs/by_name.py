@@ -38,7 +38,8 @@ from gdiv.inventory.lookup import (
 from gdiv.jobs import costs
 from gdiv.jobs.catalog_entry import SEARCHED, describe_area
 from gdiv.jobs.output_folder import Replaced, lock_folder
-from gdiv.jobs.solving import Solved, with_images, write_stack
+from gdiv.jobs.solving import adopting, with_images, write_stack
+from gdiv.maps.derived_speed import with_speed_of_components
 from gdiv.pixels.arrays import Image
 from gdiv.scenes.cube import with_masks
 from gdiv.scenes.fetch import require_room
@@ -48,7 +49,7 @@ from gdiv.stack.product import velocity_from_stack
 EARLIEST = 1972
 
 #: Attributes of a cube that its velocity keeps.
-PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "scenes", "preview")
+PROVENANCE = ("glacier_name", "rgi_id", "outline", "imagery", "preview")
 
 
 @dataclass(frozen=True)
@@ -299,7 +300,7 @@ def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = ""
     Raises
     ------
     InputError
-        If the cube is not from `gdiv.open_glacier`.
+        If the cube is not from `gdiv.open_glacier`, or lacks the scenes of the velocity.
 
     Examples
     --------
@@ -314,12 +315,23 @@ def save_glacier(velocity: xr.Dataset, cube: xr.Dataset, folder: str | Path = ""
         )
     key = key_of(cube.attrs["glacier_name"])
     folder = Path(folder or key)
-    velocity = velocity.assign_attrs(provenance_of(cube))
-    solved = Solved.of(velocity, cube.stable.reindex_like(velocity.v))
-    context = with_images(describe_cube(cube), cube, solved)
-    with lock_folder(folder):
-        write_stack(solved, context, Replaced(folder), key)
+    cube = _select_solved(cube, velocity)
+    velocity = with_speed_of_components(velocity).assign_attrs(provenance_of(cube))
+    with lock_folder(folder), adopting(folder, velocity, cube.stable) as solved:
+        write_stack(solved, with_images(describe_cube(cube), cube, solved), Replaced(folder), key)
     return folder / REPORT
+
+
+def _select_solved(cube: xr.Dataset, velocity: xr.Dataset) -> xr.Dataset:
+    """Select the scenes of a cube that a velocity was computed from."""
+    solved = set(velocity.attrs.get("scene_dates", "").split())
+    dates = cube.time.dt.strftime("%Y-%m-%d").values
+    if not solved or not solved <= set(dates):
+        raise InputError(
+            "the velocity was not computed from the scenes of this cube; pass the cube that you "
+            "gave to gdiv.velocity_from_stack"
+        )
+    return cube.isel(scene=np.isin(dates, list(solved)))
 
 
 def load_planned(
@@ -355,7 +367,6 @@ def load_planned(
         rgi_id=plan.glacier.identifier,
         outline=plan.glacier.credit,
         imagery=imagery,
-        scenes=" ".join(scenes.used.id),
         left_out=dropped[["id", "reason"]].to_json(orient="values"),
     )
 
@@ -379,7 +390,8 @@ def mask_planned(
 
 def provenance_of(cube: xr.Dataset) -> dict[str, str]:
     """Select the attributes of a cube that its velocity keeps."""
-    return {key: cube.attrs[key] for key in PROVENANCE if cube.attrs.get(key)}
+    stated = {key: cube.attrs[key] for key in PROVENANCE if cube.attrs.get(key)}
+    return stated | {"scenes": " ".join(map(str, cube.scene.values))} if stated else {}
 
 
 def describe_cube(cube: xr.Dataset) -> Context:

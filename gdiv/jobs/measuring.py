@@ -30,7 +30,7 @@ from gdiv.checks.stake_files import STAKES, read_stake_table
 from gdiv.checks.surveys import StakeError
 from gdiv.figures.report_contents import Context
 from gdiv.geo.grid import geobox_of, grid_crs, with_crs
-from gdiv.geo.outlines import find_companion
+from gdiv.geo.outlines import NOTE, find_companion
 from gdiv.jobs.by_name import (
     GlacierPlan,
     describe_cube,
@@ -171,17 +171,18 @@ def measure_folder(
         ]
         stakes = find_stakes(options.stakes, listed.root, cube)
         name, other = folder.resolve().name, options.read_other_map(cube)
-        credits = _read_credits(listed.root, *([stakes[0].parent] if stakes else []))
+        credits = _read_credits(listed.root)
         context = Context(name, left_out=left_out, notes=notes, credits=credits, other_map=other)
         with lock_folder(Path(options.output)):
             _solve(cube, options, context, stakes, {})
 
 
-def _read_credits(*folders: Path) -> list[str]:
-    """Read the paragraphs of the ``NOTE.md`` beside the scenes, and of that beside the stakes."""
-    files = filter(None, (find_companion(folder, "NOTE.md") for folder in folders))
-    paragraphs = (part for file in files for part in re.split(r"\n\s*\n", read_text(file)))
-    return [paragraph.strip() for paragraph in paragraphs]
+def _read_credits(folder: Path) -> list[str]:
+    """Read the paragraphs of the note beside the scenes."""
+    if (file := find_companion(folder, NOTE)) is None:
+        return []
+    print(f"the report quotes {file}")
+    return [paragraph.strip() for paragraph in re.split(r"\n\s*\n", read_text(file))]
 
 
 def _state_uses(folder: Path, options: dict[str, Any]) -> dict[str, str]:

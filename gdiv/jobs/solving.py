@@ -7,7 +7,8 @@
 import json
 import math
 import warnings
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -24,7 +25,7 @@ from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.hashes import measure
 from gdiv.base.ownership import note_written
 from gdiv.base.parallel import has_cluster, load_in_task
-from gdiv.base.safe_writing import Content, remove_scratch
+from gdiv.base.safe_writing import Content, remove_empty_folders, remove_scratch
 from gdiv.figures.report_contents import COMPANIONS, MAP, REPORT, Context
 from gdiv.jobs.output_folder import Replaced, write_outputs
 from gdiv.maps import tiled
@@ -214,6 +215,23 @@ def solve_into(
     return Solved.of_store(stored, cube.stable.values)
 
 
+@contextmanager
+def adopting(folder: Path, velocity: xr.Dataset, stable: xr.DataArray) -> Iterator[Solved]:
+    """Summarise a velocity that the user has solved; a large one is copied to the locked folder."""
+    stable = stable.reindex_like(velocity.v)
+    if tiled.fits_memory(velocity):
+        yield Solved.of(velocity.compute(), stable)
+        return
+    path = folder / CHECKPOINTS / JOINED / STORE
+    remove_scratch(path)
+    windows = list_tiles(velocity.v.shape)
+    tiles = ((each, velocity.isel(y=each[0], x=each[1]).compute()) for each in windows)
+    tiled.write_tiles(tiles, velocity.y.values, velocity.x.values, path)
+    yield Solved.of_store(tiled.StoredMap(path), stable.values)
+    remove_scratch(path)
+    remove_empty_folders(folder / CHECKPOINTS)
+
+
 def with_background(context: Context, cube: xr.Dataset, step: int = 1) -> Context:
     """Add the scene that shows the most bare ice, by the measure of the stack.
 
@@ -248,7 +266,7 @@ def write_stack(
     further: Mapping[str, Content | pd.DataFrame] | None = None,
 ) -> list[str]:
     """Write a stack with its notes to the locked ``replaced.folder``; list the files."""
-    solved = solved.with_notes(context.notes)
+    solved, context = solved.with_notes(context.notes), replace(context, step=solved.step)
     # The user's filters of warnings must not remove the notes of the solver.
     own = solved.shown.attrs["notes"].splitlines()
     summary = solved.summary | {"notes": list(dict.fromkeys([*context.notes, *own]))}

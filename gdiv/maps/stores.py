@@ -16,7 +16,7 @@ import xarray as xr
 from gdiv.base.files import ZARR_ROOT, read_record
 from gdiv.base.formats import FORMAT, FORMAT_KEY
 from gdiv.base.installation import __version__
-from gdiv.base.safe_writing import under_ascii_name, write_result
+from gdiv.base.safe_writing import require_ending, under_ascii_name, write_result
 from gdiv.geo.grid import Variable, require_crs
 from gdiv.maps.flags import FLAGS
 from gdiv.maps.periods import with_own_period
@@ -143,6 +143,7 @@ def north_up(velocity: xr.Dataset) -> xr.Dataset:
 
 def write_zarr(velocity: xr.Dataset, path: str | Path, packed: bool = False) -> Path:
     """Write a Zarr store, which may replace an earlier velocity of gdiv."""
+    require_ending(path, ".zarr")
     is_own = partial(is_own_store, renewed=velocity.variables)
     return write_result(path, partial(create_zarr, velocity, packed=packed), is_own)
 
@@ -156,6 +157,7 @@ def write_dataset(dataset: xr.Dataset, path: Path) -> Path:
     """Write a dataset as netCDF with the names and encodings that it has."""
     if path.is_dir():
         raise IsADirectoryError(f"{path} is a folder; name a file, such as {path / 'velocity.nc'}")
+    require_ending(path, ".nc")
     is_own = partial(is_own_netcdf, renewed=dataset.variables)
     return write_result(path, partial(_create_netcdf, dataset), is_own)
 

@@ -4,6 +4,10 @@ import errno
 import itertools
 import os
 import shutil
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -255,3 +259,28 @@ def test_a_full_disk_leaves_the_earlier_store_in_place(failing, tmp_path, monkey
         "a.zarr": "old",
         "b.zarr": "new",
     }
+
+
+@pytest.mark.slow
+def test_the_remains_of_a_killed_writer_are_removed_but_not_those_of_another_result(tmp_path):
+    code = (
+        "import os, sys; from gdiv.base.safe_writing import write_result\n"
+        "write_result(sys.argv[1], lambda path: (path.write_text('half'), os._exit(1)), bool)"
+    )
+    for name in ("a.txt", "a.txt", "a.csv"):
+        subprocess.run([sys.executable, "-c", code, tmp_path / name], check=False)
+    assert len(list(tmp_path.glob("*.part.*"))) == 2
+    write_result(tmp_path / "a.txt", "gdiv", IS_OWN)
+    assert [name for name in read_all(tmp_path) if ".csv" not in name] == ["a.txt"]
+    assert len(list(tmp_path.glob("*.part.csv"))) == 1
+
+
+def test_a_second_writer_of_a_result_waits_for_the_first(tmp_path):
+    def write_slowly(path):
+        path.write_text("gdiv")
+        time.sleep(0.05)
+        assert path.exists()
+
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(lambda _: write_result(tmp_path / "a.txt", write_slowly, IS_OWN), range(3)))
+    assert read_all(tmp_path) == {"a.txt": "gdiv"}

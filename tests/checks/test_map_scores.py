@@ -75,6 +75,14 @@ def test_a_vector_is_read_where_its_path_has_the_middle_of_the_survey(travel, do
     assert compare_with_sites(velocity, survey([400.0]), RHONE.crs).estimated["A"] == downstream
 
 
+def test_a_site_is_given_by_its_surveyed_position():
+    velocity = make_map(1, 0).assign_attrs(travel_years=1)
+    velocity["vx"] = velocity.vx * (400 + velocity.x - EAST)
+    surveyed = pd.DataFrame([{"x": EAST, "y": NORTH, "speed": 400, "vx": 400, "vy": 0}])
+    assert compare_with_sites(velocity, surveyed, RHONE.crs).residual[0] == 0
+    assert survey([400.0]).x["A"] == pytest.approx(EAST, abs=1)
+
+
 def test_each_site_of_the_rhone_glacier_is_on_the_tongue_or_on_firn():
     residuals = pd.Series(2.0, DEVELOPMENT_SITES + TEST_SITES)
     residuals["S01"] = 7

@@ -53,3 +53,11 @@ def test_the_report_of_a_glacier_has_the_mosaic_of_its_region(small_world, use_c
     assert main(["glacier", "RGI2000-v7.0-G-15-00001", *options]) == 0
     page = (tmp_path / "out" / "report.html").read_text("utf-8")
     assert re.search(r"1\d\.\d m/yr faster on average than ITS_LIVE, .* \(2014 to 2022\)", page)
+
+
+@pytest.mark.parametrize("unit", ["", "m/yr"])
+def test_the_difference_says_if_the_unit_of_a_file_was_assumed(unit, tmp_path):
+    stack = slowing_channel()
+    stack.v.drop_attrs(deep=False).assign_attrs(units=unit).rio.to_raster(tmp_path / "v.tif")
+    other = other_map.read_other_map(str(tmp_path / "v.tif"), "Peer", "", stack.odc.geobox)
+    assert ("states no unit" in other.state_difference(Field(stack))) == (not unit)

@@ -168,6 +168,17 @@ def test_the_items_of_make_real_give_the_same_pixels_through_stackstac(host, tmp
     assert study.stakes().name.tolist() == ["S05"]
 
 
+@pytest.mark.parametrize("options", [[], ["-o", "mine"], ["--output=mine"]])
+def test_make_real_names_one_folder(options, tmp_path, monkeypatch):
+    monkeypatch.syspath_prepend(ROOT / "archive")
+    calls = []
+    monkeypatch.setattr("gdiv.command.main", calls.append)
+    run = runpy.run_path(ROOT / "archive" / "real.py")["main"]
+    monkeypatch.setitem(run.__globals__, "describe_scenes", lambda *_: tmp_path / "items.json")
+    run(options)
+    assert sum(word.startswith(("-o", "--output")) for word in calls[-1]) == 1
+
+
 @pytest.mark.slow
 def test_cells_of_the_other_map_lie_wholly_on_the_ice(host, tmp_path):
     axes = {"y": 5162070.0 - 100 * np.arange(6), "x": 452930.0 + 100 * np.arange(7)}

@@ -265,3 +265,9 @@ def test_any_plot_of_hvplot_becomes_an_offline_page_with_its_name_as_text():
 
     page = render_plot(hvPlot(pd.DataFrame({"v": [1, 2]})).line(), NAME, is_synthetic=True)
     assert "synthetic" in page and NAME not in page and "<script src=" not in page
+
+
+@pytest.mark.slow
+def test_the_map_is_not_saved_under_the_ending_of_a_picture(tmp_path):
+    with pytest.raises(ValueError, match="only be saved as HTML; name it map.html"):
+        with_crs(make_stack(), 32632).gdiv.explore().save(tmp_path / "map.png")

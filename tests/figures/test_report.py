@@ -104,7 +104,7 @@ def test_a_click_shows_the_numbers_of_the_series_of_that_point(browser, tmp_path
     noise = np.random.default_rng(0).lognormal(0, 2, (2, 100, 200)).astype("f4")
     stack = with_years(make_flow(lambda x, y: 10 * noise))
     for number, year in enumerate((2021, 2022, 2023)):
-        stack[f"v_change_error_{year}"] *= np.roll(noise[0], number + 1)
+        stack[f"v_error_{year}"] *= np.roll(noise[0], number + 1)
     page = browser.new_page(viewport={"width": 1200, "height": 1200})
     page.goto(stack.gdiv.to_report(tmp_path / "report.html").as_uri())
     places = [(east, 155 - east // 100 * 10) for east in range(-895, 900, 200)]
@@ -112,7 +112,7 @@ def test_a_click_shows_the_numbers_of_the_series_of_that_point(browser, tmp_path
     for place, (_, rows) in zip(places, series.groupby("name", sort=False), strict=True):
         shown = click(page, *place)
         for row in rows.itertuples():
-            assert f"{row.year}\t{format_value(row.value, row.change_error)} m/yr" in shown
+            assert f"{row.year}\t{format_value(row.value, row.error)} m/yr" in shown
     page.close()
 
 
@@ -159,7 +159,7 @@ def test_a_pair_warns_of_its_bias_and_replaces_only_another_report(tmp_path):
     path = pair.gdiv.to_report(tmp_path / "report.html")
     text = pair.gdiv.to_report(path).read_text(encoding="utf-8")
     assert "one pair" in text
-    assert "only two scenes" in text and "Cross-validation" not in text
+    assert "only two scenes" in text and "cross-validation" not in text.lower()
     path.write_text("<h1>My thesis</h1>")
     with pytest.raises(FileExistsError):
         pair.gdiv.to_report(path)
@@ -250,4 +250,11 @@ def test_the_paragraph_follows_the_options_and_the_ground_of_a_run():
     for text in ("shading", "Glen", "each year", "Too little stable ground"):
         assert text in usual and text not in plain
     assert "to be steady" in plain and "co-registered on the stable" in plain
-    assert "No stable ground" in pair and "Cross-validation" not in pair
+    assert "No stable ground" in pair and "cross-validation" not in pair
+    assert "cross-validation" in usual
+
+
+def test_the_paragraph_of_a_thinned_map_states_the_pixels_of_the_whole_one():
+    thinned = slowing_channel().assign_attrs(source="gdiv", solved_pixel=10.0).thin(2)
+    text = describe_methods(Contents(thinned, Context(step=2)))
+    assert "has pixels of 10 m" in text and "was solved on" not in text

@@ -195,3 +195,19 @@ def test_the_names_of_close_stakes_do_not_overlap():
     figure.draw_without_rendering()
     boxes = [Text.get_window_extent(name) for name in figure.axes[0].texts]
     assert len(boxes) == 6 and not any(a.overlaps(b) for a, b in combinations(boxes, 2))
+
+
+@pytest.mark.slow
+def test_a_background_lies_where_its_coordinates_say():
+    velocity = make_channel()
+    image = (velocity.y - velocity.y.min()) * (velocity.x - velocity.x.min()) / 1e3
+    for given in (image.sortby("y"), image.T, image.sortby("x", ascending=False)):
+        for shown in (velocity, velocity.sortby("y")):
+            for figure in (
+                shown.gdiv.plot_map(image=given),
+                figures.plot_velocity(shown, image=given),
+            ):
+                np.testing.assert_array_equal(figure.axes[0].images[0].get_array(), image)
+    for draw in (velocity.gdiv.plot_map, velocity.gdiv.explore):
+        with pytest.raises(ValueError, match="coordinates y and x of the image"):
+            draw(image=image.assign_coords(x=image.x + 300))

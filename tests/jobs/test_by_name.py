@@ -1,5 +1,6 @@
 """`gdiv glacier`, its function and its notebook lead from a name to the known velocity."""
 
+import numpy as np
 import pandas as pd
 import papermill
 import pytest
@@ -56,6 +57,28 @@ def test_papermill_runs_the_notebook_with_a_name(patagonia, tmp_path):
     notebook = ROOT / "notebooks" / "tutorials" / "any_glacier.ipynb"
     papermill.execute_notebook(notebook, "out.ipynb", {"glacier": "Nirre", "years": "2020 2022"})
     open_checked(tmp_path / "glaciar-ñirre")
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_pictures")
+@pytest.mark.filterwarnings("ignore:the map is large")
+@pytest.mark.parametrize("is_large", [False, True])
+def test_a_stored_velocity_of_some_scenes_is_saved_with_these(
+    is_large, patagonia, tmp_path, monkeypatch
+):
+    cube = gdiv.open_glacier("-73.093,-50.504", (2020, 2022))
+    early = cube.isel(scene=slice(-3))
+    velocity = gdiv.velocity_from_stack(early, store="large.zarr")
+    if is_large:
+        monkeypatch.setattr("gdiv.maps.tiled.MAX_VALUES", 500_000)
+    report = gdiv.save_glacier(velocity, cube, "out").read_text("utf-8")
+    saved = xr.open_zarr("out/velocity.zarr")
+    assert saved.scenes.split() == early.scene.values.tolist()
+    np.testing.assert_array_equal(saved.vx, velocity.vx)
+    assert "The map has pixels of 10 m" in report
+    assert not (tmp_path / "out" / "checkpoints").exists()
+    with pytest.raises(InputError, match="not computed from the scenes of this cube"):
+        gdiv.save_glacier(velocity, cube.isel(scene=slice(3, None)), "out")
 
 
 def test_only_the_cube_of_a_glacier_is_saved_as_one(tmp_path):

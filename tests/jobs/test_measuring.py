@@ -139,3 +139,18 @@ def test_a_long_step_is_reported_again(monkeypatch):
     monkeypatch.setattr(measuring._Printer, "report", lambda *_: reported.set())
     with measuring.show_progress():
         assert reported.wait(60)
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("blank_pictures")
+@pytest.mark.filterwarnings("ignore:gps.csv")
+def test_no_private_note_enters_the_report(scenes, tmp_path):
+    (fieldwork := tmp_path / "fieldwork").mkdir()
+    (fieldwork / "gps.csv").write_text(SPEEDS)
+    for path in (scenes / "note.md", fieldwork / "NOTE.md"):
+        path.write_text("The key of the hut")
+    out = tmp_path / "out"
+    assert main(["stack", str(scenes), "--stakes", str(fieldwork / "gps.csv"), "-o", str(out)]) == 0
+    assert not [
+        path for path in out.rglob("*") if path.is_file() and b"the hut" in path.read_bytes()
+    ]

@@ -1,5 +1,7 @@
 """A velocity in another unit gives the same results; one on other axes is refused."""
 
+from contextlib import nullcontext
+
 import geopandas as gpd
 import numpy as np
 import pandas as pd
@@ -150,3 +152,67 @@ def test_files_and_reprojected_maps_record_their_axes(tmp_path):
 def test_another_grid_with_parallel_axes_is_accepted(crs):
     resampled = make_channel().rio.reproject(f"EPSG:{crs}", resolution=20)
     assert resampled.gdiv.area_means().vx[0] == pytest.approx(40, rel=0.02)
+
+
+@pytest.mark.parametrize(
+    ("unit", "factor"),
+    [
+        ("m/Jahr", 1),
+        ("m a⁻¹", 1),
+        ("Meters per year", 1),
+        ("ft/yr", 0.3048),
+        ("cm pro Tag", 3.6525),
+        ("mms-1", 365.25 * 86.4),
+        ("m/12 days", None),
+        ("m a.s.l.", None),
+        ("m", None),
+    ],
+)
+def test_maps_and_stakes_read_a_unit_alike(unit, factor):
+    velocity = make_channel()
+    stated = velocity.assign(vx=xr.ones_like(velocity.vx).assign_attrs(units=unit))
+    stakes = STAKES.assign(speed=f"0.5 {unit}")
+    readers = (
+        lambda: in_metres_per_year(stated).vx.values[0, 0],
+        lambda: 2 * gdiv.compare_with_stakes(velocity, stakes).measured[0],
+    )
+    for read in readers:
+        if factor is None:
+            with pytest.raises(ValueError, match="unit"):
+                read()
+        else:
+            assert read() == pytest.approx(factor, rel=1e-6)
+
+
+def test_a_variable_of_the_user_may_have_any_unit():
+    stack = slowing_channel()
+    change = (100 * stack.v_2022 / stack.v_2021).assign_attrs(units="percent")
+    assert stack.assign(v_change=change).gdiv.area_means().equals(stack.gdiv.area_means())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_lazy", [False, True])
+def test_files_and_maps_show_the_speed_of_edited_components(is_lazy, tmp_path):
+    stack = slowing_channel()
+    edited = stack.assign(vx=stack.vx - 8, vx_2022=stack.vx_2022 / 2)
+    edited = edited.chunk() if is_lazy else edited
+    with nullcontext() if is_lazy else pytest.warns(UserWarning, match="v.* disagrees"):
+        saved = xr.load_dataset(edited.gdiv.to_netcdf(tmp_path / "v.nc"))
+        edited.gdiv.to_geotiff(tmp_path, keep_flagged=True)
+        drawn = read_image(edited.gdiv.plot_map())
+    with rioxarray.open_rasterio(tmp_path / "v.tif", masked=True) as file:
+        speeds = [saved.v, file[0].values, drawn]
+    for speed in speeds:
+        assert np.nanmax(speed) == pytest.approx(float(stack.vx.max()) - 8, abs=0.01)
+    np.testing.assert_allclose(saved.v_2022, stack.v_2022 / 2, rtol=1e-3)
+
+
+def test_an_averaged_velocity_is_saved_without_a_warning_and_a_gap_in_its_speed_stays(tmp_path):
+    velocity = make_channel()
+    noise = np.random.default_rng(0).normal(0, 3, velocity.vy.shape)
+    noisy = velocity.assign(vy=velocity.vy + noise, v=lambda each: np.hypot(each.vx, each.vy))
+    coarse = noisy[["vx", "vy", "v"]].coarsen(x=10, y=10).mean()
+    coarse["v"] = coarse.v.where(coarse.x > coarse.x[0])
+    saved = xr.load_dataset(coarse.gdiv.to_netcdf(tmp_path / "v.nc"))
+    assert saved.v[:, 0].isnull().all()
+    np.testing.assert_allclose(saved.v[:, 1:], np.hypot(coarse.vx, coarse.vy)[:, 1:], rtol=2e-3)

@@ -148,7 +148,7 @@ def test_one_foreign_geotiff_stops_all(tmp_path):
     velocity.vy.rio.to_raster(tmp_path / "vy.tif")
     before = read_files(tmp_path)
     with pytest.raises(ForeignFileError, match=r"vy\.tif"):
-        velocity.assign(v=2 * velocity.v).gdiv.to_geotiff(tmp_path)
+        velocity.assign(v=2 * velocity.v, vx=2 * velocity.vx).gdiv.to_geotiff(tmp_path)
     assert read_files(tmp_path) == before
 
     # The first release marked its files only in their item.
@@ -188,3 +188,20 @@ def test_packing_rounds_to_half_a_step_and_keeps_missing_data(tmp_path, fastest,
     stored.vx.values *= 10  # too fast for the step of the store it was read from
     again = xr.open_zarr(stored.gdiv.to_zarr(tmp_path / "again.zarr"))
     np.testing.assert_array_equal(again.vx, stored.vx)
+
+
+@pytest.mark.parametrize(
+    ("method", "name"), [("to_netcdf", "v.tif"), ("to_zarr", "v.nc"), ("to_report", "v.PDF")]
+)
+def test_the_ending_of_another_format_is_refused(method, name, tmp_path):
+    with pytest.raises(ValueError, match="only be saved as (netCDF|Zarr|HTML); name it v"):
+        getattr(make_channel().gdiv, method)(tmp_path / name)
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("method", ["to_netcdf", "to_zarr"])
+def test_an_equal_export_keeps_no_copy_even_with_a_new_cache(method, tmp_path, monkeypatch):
+    for number in range(2):
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / f"cache-{number}"))
+        getattr(make_channel().gdiv, method)(tmp_path / "out" / "velocity")
+    assert [path.name for path in (tmp_path / "out").iterdir()] == ["velocity"]
