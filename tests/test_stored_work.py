@@ -12,6 +12,7 @@ import pandas as pd
 import pyproj
 import pytest
 import safetensors.numpy
+import torch
 import xarray as xr
 import yaml
 from real_sets import need_set
@@ -49,10 +50,14 @@ STUDIES = {
     "d31caabc": StoredStudy("joint", "archive.yaml", "Straight"),
     "402dc880": StoredStudy("study", "archive.yaml", "Straight"),
     "8ab3afa0": StoredStudy("study", "catalog.yaml", "scenes"),
+    "40e8cb93": StoredStudy("study", "catalog.yaml", "scenes"),
+    "38a220f5": StoredStudy("own-study", "own-catalog.yaml", "scenes"),
 }
 #: The releases whose study is a glacier of a region, which has no weights and no notebooks.
 REGIONS = ("851cf00c", "3c6a59a7")
 WITH_NOTEBOOKS = [release for release in STUDIES if release not in REGIONS]
+#: The releases that record the inputs of each result.
+WITH_RECORDS = ("40e8cb93", "38a220f5")
 SUFFIXES = (".zarr", ".csv", ".safetensors")
 
 
@@ -90,6 +95,16 @@ def assert_same_numbers(opened, path):
     for name, values in numeric.items():
         found = np.asarray(opened[name], float)
         np.testing.assert_allclose(found, values, rtol=1e-6, err_msg=f"{name} of {path}")
+
+
+def build_own_network(path):
+    """Build the module that a file of weights needs; None if it holds a network of gdiv."""
+    if path.parent.name == "hooked":
+        return gdiv.new_network(path.stem)
+    if "own-study" in path.parts:
+        features = torch.nn.Sequential(torch.nn.Conv2d(1, 4, 5, padding=2), torch.nn.Tanh())
+        return torch.nn.ModuleDict({"features": features})
+    return None
 
 
 def hash_results(folder):
@@ -134,6 +149,19 @@ def test_velocities_keep_their_numbers_and_their_years(release, unpack, tmp_path
                         np.testing.assert_array_equal(found, stored[name], err_msg=name)
 
 
+@pytest.mark.parametrize("release", WITH_RECORDS)
+def test_the_years_of_format_4_open_from_stores_and_exports(release, unpack, tmp_path):
+    paths = [unpack(release) / "stack" / "velocity.zarr", *unpack(release).rglob("velocity.nc")]
+    for index, path in enumerate(paths):
+        stored = xr.load_dataset(path, decode_coords="all")
+        annual = gdiv.annual_velocity(stored)
+        assert annual.year.size == 2
+        for year in annual.year.values:
+            for name in ("vx", "vy", "v", "v_error", "flags"):
+                np.testing.assert_array_equal(annual[name].sel(year=year), stored[f"{name}_{year}"])
+        assert_same_numbers(stored, stored.gdiv.to_zarr(tmp_path / f"{index}.zarr"))
+
+
 @pytest.mark.parametrize("release", STUDIES)
 def test_the_results_of_a_study_open_and_no_file_changes(release, unpack, monkeypatch):
     study = gdiv.open_study(**describe_study(unpack(release), release, monkeypatch))
@@ -141,6 +169,8 @@ def test_the_results_of_a_study_open_and_no_file_changes(release, unpack, monkey
     paths = [path for path in study.folder.glob("data/*") if path.suffix in SUFFIXES]
     assert paths
     for path in paths:
+        if path.suffix == ".safetensors" and build_own_network(path):
+            continue  # it opens only into its module, which the next test does
         assert_same_numbers(study.open(path.stem), path)
     assert {path: hash_file(path) for path in study.folder.rglob("*") if path.is_file()} == before
 
@@ -150,11 +180,11 @@ def test_weights_open_with_all_their_tensors(release, unpack):
     paths = [path for path in unpack(release).rglob("*.safetensors") if path.stem != "checkpoint"]
     assert paths
     for path in paths:
-        assert_same_numbers(gdiv.load_weights(path)[0], path)
+        assert_same_numbers(gdiv.load_weights(path, build_own_network(path))[0], path)
 
 
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("release", ["d31caabc", "8ab3afa0"])
+@pytest.mark.parametrize("release", ["d31caabc", "8ab3afa0", "40e8cb93"])
 def test_a_stored_joint_raft_still_measures(release, unpack):
     (path,) = unpack(release).rglob("joint-weights.safetensors")
     cube = make_cube(masked=False, standing=0.5)
@@ -177,13 +207,16 @@ def test_catalogs_open_with_all_their_entries(release, unpack, monkeypatch):
 @pytest.mark.parametrize("release", STUDIES)
 def test_a_check_finds_no_fault_but_the_files_that_the_archive_leaves_out(release, unpack):
     faults = set(check_study(unpack(release) / STUDIES[release].folder).values())
+    if release in WITH_RECORDS:  # intact, but of another release, or without the scenes
+        faults = {"" if " out of date, because" in fault else fault for fault in faults}
     assert "" in faults and faults <= {"", "it is missing"}
 
 
 @pytest.mark.parametrize("release", WITH_NOTEBOOKS)
 def test_no_notebook_takes_a_result_for_fresh(release, unpack, monkeypatch):
     study = gdiv.open_study(**describe_study(unpack(release), release, monkeypatch), notebook="03")
-    with pytest.raises(StudyError, match="earlier release.*from 01"):
+    advice = "out of date.*notebook 01" if release in WITH_RECORDS else "earlier release.*from 01"
+    with pytest.raises(StudyError, match=advice):
         study.open("pairs")
 
 
@@ -279,7 +312,7 @@ def test_results_keep_their_projection_if_that_of_the_catalog_has_changed(tmp_pa
     assert gdiv.open_study("mer-de-glace", "smoke", workspace=tmp_path).glacier.crs == 32632
 
 
-@pytest.mark.parametrize("release", ["da35f126", "8ab3afa0"])
+@pytest.mark.parametrize("release", ["da35f126", "8ab3afa0", *WITH_RECORDS])
 @pytest.mark.usefixtures("blank_pictures")
 def test_another_stack_in_the_folder_of_one_loses_no_result(release, unpack, tmp_path):
     folder = shutil.copytree(unpack(release) / "stack", tmp_path / "stack")
