@@ -41,7 +41,7 @@ from gdiv.geo.masks import MARGIN, SURROUNDINGS, UNSTABLE_FILE, check_margin, dr
 from gdiv.geo.outlines import find_companion, read_area
 from gdiv.geo.rasters import SYNTHETIC_MARK, find_frame, is_remote, list_layers, reporting_damage
 from gdiv.geo.regridding import NODATA_KEYS, describe_resampling, resample
-from gdiv.geo.sensors import describe_sensors, orbit_in_name, orbit_in_tags
+from gdiv.geo.sensors import describe_sensors, orbit_in_name, orbit_in_tags, parse_baseline
 from gdiv.local.folder import Folder
 from gdiv.local.listing import (
     ARCHIVES,
@@ -83,6 +83,7 @@ class PairImage(NamedTuple):
     is_synthetic: bool
     #: How well the name of its band fits, as in `gdiv.local.listing`.
     rank: int = ONLY
+    baseline: float = np.nan
 
 
 @expanding_home
@@ -144,7 +145,8 @@ def open_pair(
         Coordinate ``map_scale``, map distance per ground distance. Attributes:
         ``reference_date``, ``secondary_date``, ``spacing`` (m), ``crs`` (WKT), ``synthetic`` if a
         file is marked as such, and ``relative_orbits``, such as "108 65" or "unknown unknown", from
-        a ``scenes.csv`` beside the files, their tags or their names. ``resampled`` states which
+        a ``scenes.csv`` beside the files, their tags or their names. ``baselines`` has the
+        processing baselines of Sentinel-2, if both names state them. ``resampled`` states which
         image was resampled and to which grid; it is absent if none was.
 
     Raises
@@ -245,6 +247,8 @@ def _describe_images(images: Sequence[PairImage], grid: GeoBox) -> dict[str, Any
         "crs": grid_crs(grid).to_wkt(),
         "relative_orbits": " ".join(str(image.orbit or "unknown") for image in images),
     }
+    if all(np.isfinite(image.baseline) for image in images):
+        attributes["baselines"] = " ".join(f"{image.baseline:05.2f}" for image in images)
     if any(image.is_synthetic for image in images):
         attributes[SYNTHETIC_MARK] = "true"
     differences = (describe_difference(image.grid, grid) for image in images)
@@ -329,7 +333,8 @@ def _open_file(link: str, band: str, nodata: float | None, date: pd.Timestamp | 
     def read(target: GeoBox) -> Image:
         return lay_over(read_now(tile, target) for tile in tiles)
 
-    return PairImage(path.name, grid, read, time, orbit, first["is_synthetic"], first["rank"])
+    facts = first["is_synthetic"], first["rank"], parse_baseline(f"_{path}")
+    return PairImage(path.name, grid, read, time, orbit, *facts)
 
 
 def _find_tiles(product: Path, band: str) -> list[Row]:

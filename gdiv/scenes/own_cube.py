@@ -91,8 +91,8 @@ def standardise_cube(cube: Any, masks: Masks | None = None, min_side: int = 2) -
     """Standardise a cube, in order of time and lazy if it was, or raise an InputError.
 
     The result has ``reflectance`` (scene, band, y, x) with ``time``, ``orbit`` (0 where unknown),
-    ``terrain`` (a number for its elevation model) and ``resolution`` (m) of each scene,
-    ``glacier``, and perhaps ``stable`` and ``elevation``.
+    ``terrain`` (a number for its elevation model, -1 where unknown) and ``resolution`` (m) of each
+    scene, ``glacier``, and perhaps ``stable`` and ``elevation``.
     """
     # 1. Find the scenes, and where their pixels lie.
     placed = _place(_with_scenes(cube), "the cube")
@@ -165,6 +165,8 @@ def _as_cube(pair: xr.Dataset) -> xr.Dataset:
         orbits = np.resize(pair.orbit.values, 2)
     cube = pair.drop_vars([*ROLES, "time", "band", "orbit"], errors="ignore")
     cube = cube.assign(reflectance=xr.concat(images, "scene"))
+    if "baselines" in pair.attrs:
+        cube = cube.assign_coords(baseline=("scene", pair.attrs["baselines"].split()))
     return cube.assign_coords(time=("scene", list(dates)), orbit=("scene", orbits))
 
 

@@ -26,6 +26,11 @@ from gdiv.geo.sensors import COARSE_TERRAIN, FINE_TERRAIN, OFFSET
 from gdiv.pixels.arrays import ice_window
 from gdiv.pixels.shifts import measure_shift
 
+#: Number of a terrain model that the scenes do not state.
+UNKNOWN_TERRAIN = -1
+#: First days of the Copernicus model in Sentinel-2: between these longitudes, and elsewhere.
+EUROPE_AND_AFRICA = (-25.0, 60.0)
+NEW_TERRAIN = pd.Timestamp("2021-03-30"), pd.Timestamp("2021-08-23")
 #: Longest time within one acquisition, seconds: if the orbit is unknown, and along one orbit.
 SAME_MOMENT = 60
 SAME_PASS = 1800
@@ -169,11 +174,27 @@ def _find_tracks(times: pd.Series, cycles: tuple[int, ...]) -> pd.Series | None:
 
 
 def number_terrains(cube: xr.Dataset) -> npt.NDArray[np.int64]:
-    """Number the names in the coordinate ``terrain`` of a cube with bands and masks."""
+    """Number the names in the coordinate ``terrain`` of a cube; -1 where they are unknown."""
     names = pd.Series(cube.terrain.values)
     if {COARSE_TERRAIN, FINE_TERRAIN} <= set(names) and not _ground_differs(cube, names):
         names = names.replace(COARSE_TERRAIN, FINE_TERRAIN)
-    return np.unique(names, return_inverse=True)[1].astype(np.int64)
+    numbers = np.unique(names, return_inverse=True)[1]
+    return np.where(names.isin(["", str(UNKNOWN_TERRAIN)]), UNKNOWN_TERRAIN, numbers)
+
+
+def date_terrain_change(scenes: pd.DataFrame, longitude: float | None) -> pd.Timestamp | None:
+    """Find the date from which the terrain model of some scenes differs, or may differ.
+
+    The `scenes` have ``time``, ``terrain`` and ``resolution``, in order of time. Without a stated
+    model, scenes with the pixels of Sentinel-2 may be the products as ESA first issued them.
+    """
+    if (is_other := scenes.terrain != scenes.terrain.iloc[0]).any():
+        return scenes.time[is_other].iloc[0]
+    is_sentinel = np.isclose(scenes.resolution.median(), (10, 20), rtol=0.2).any()
+    if scenes.terrain.iloc[0] != UNKNOWN_TERRAIN or not is_sentinel:
+        return None
+    west, east = EUROPE_AND_AFRICA
+    return NEW_TERRAIN[longitude is not None and not west < longitude < east]
 
 
 def _ground_differs(cube: xr.Dataset, names: pd.Series) -> bool:

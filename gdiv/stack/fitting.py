@@ -27,8 +27,8 @@ from gdiv.stack.pairing import (
 from gdiv.stack.prior import Valley, find_valley
 from gdiv.stack.registration import PLACEMENT, KnownShift, orbits_are_separable
 from gdiv.stack.scene_contrast import Scenes
-from gdiv.stack.seasons import Span
-from gdiv.stack.two_layers import FITTED, Fit, Source, fit_pair, stationary_penalty
+from gdiv.stack.seasons import ENOUGH_SEASONS, Span
+from gdiv.stack.two_layers import FITTED, Fit, Source, fit_pair, stationary_penalties
 
 
 @dataclass(frozen=True)
@@ -48,6 +48,8 @@ class Settings:
     has_outline: bool = True
     #: Displacement that unknown orbits may give the ice in one scene, m.
     parallax: float = 0.0
+    #: Years after the first scene at which the terrain model may have changed.
+    terrain_change: float = np.inf
     #: Registration of a pair whose block has too little ground of its own.
     known_shift: KnownShift | None = None
     #: Each block hands out its registered scenes, from which RAFT learns.
@@ -92,7 +94,14 @@ class Stack:
         self.ties = ties  # pairs across a change of the terrain model, which only register
         self.settings = settings
         self.cells = Cells(scenes.ice, scenes.seen)
-        self.penalty = stationary_penalty(self.cells, settings.stationary)
+        has_mean = np.unique(scenes.seasons).size >= ENOUGH_SEASONS
+        #: Of the pairs within a season, and of those between seasons.
+        self.penalties = [
+            stationary_penalties(self.cells, settings.stationary, each)
+            for each in (False, has_mean)
+        ]
+        #: Scenes after a possible change of the terrain model that no ties absorb.
+        self.has_new_terrain = (scenes.years >= settings.terrain_change) & (not ties)
         self.main = main_pairs(pairs)
         self.annual_ties = [pair for pair in ties if pair.lag >= ANNUAL]
         # Beside such ties, the dates say nothing: a new terrain model always comes with new years.
@@ -160,9 +169,8 @@ class Stack:
             mean = mean_without(seasons_left_out(pair))
             near = chosen & ((speed * abs(pair.interval) <= LAGS.farthest) | (pair.lag == shortest))
             motion = follow_ice(velocity, leads, pair)
-            return pair, fit_pair(
-                first, second, mean, motion, near, self.cells, self.penalty, terms
-            )
+            penalties = self.penalties[pair.lag >= ANNUAL]
+            return pair, fit_pair(first, second, mean, motion, near, self.cells, penalties, terms)
 
         return in_parallel(fit, sorted(pairs, key=seasons_left_out))
 

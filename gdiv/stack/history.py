@@ -16,6 +16,7 @@ from gdiv.stack.seasons import Kind, Span
 from gdiv.stack.solver import Solution
 from gdiv.stack.speed_in_time import VARIATION, WHOLE
 from gdiv.stack.two_layers import FITTED
+from gdiv.stack.variances import ERRORS
 
 MONTHS = 12
 
@@ -55,7 +56,7 @@ class Period(NamedTuple):
     change: Image  # its difference from the mean of the periods
     extra_error: Image  # of the event
     warp: float  # false motion of warped scenes, which may hide a change
-    parallax: float  # false motion between unknown orbits
+    parallax: float  # false motion between unknown orbits or terrain models
     mean_error: float  # of the speed factor of all ice
     pairs: Image  # number of those that measure it
     is_seen: bool  # on any of the ice; only such periods enter the mean
@@ -145,11 +146,15 @@ def trace_history(
 
 
 def _parallax_in(state: Solution, span: Span) -> float:
-    """Compute the false motion that unknown orbits may give a period, pixels per year."""
+    """Compute the false motion that the viewing geometry may give a period, pixels per year."""
     stack = state.stack
-    counts = np.array([np.sum(stack.scenes.seasons == season) for season in span]).clip(1)
-    shift = stack.settings.parallax / stack.scenes.spacing * np.sqrt(np.sum(1 / counts))
-    return float(shift / np.ptp(state.speed_factor.timeline.ends(span)).clip(0.1))
+    first, last = (stack.scenes.seasons == season for season in span)
+    counts = np.array([first.sum(), last.sum()]).clip(1)
+    of_orbits = stack.settings.parallax * np.sqrt(np.sum(1 / counts))
+    is_new = stack.has_new_terrain[first | last]
+    of_terrain = ERRORS.terrain * (is_new.any() and not is_new.all())
+    length = np.ptp(state.speed_factor.timeline.ends(span)).clip(0.1)
+    return float(np.hypot(of_orbits, of_terrain) / stack.scenes.spacing / length)
 
 
 def _is_carried(state: Solution, weights: Series) -> bool:

@@ -76,14 +76,14 @@ class Problem(NamedTuple):
     limit: float  # of the speed, pixels per year; perhaps infinite
     settings: Settings
     first: float  # part of its calendar year that had passed at the first scene
-    terrains: Integers  # model with which each scene was rectified
+    terrains: Integers  # model with which each scene was rectified; -1 if it is unknown
     infrared: int | None  # position of the band that shows water
     sizes: Series  # of each scene's own pixels as its file states them, in those of the cube
 
     @property
     def views(self) -> Integers:
         """Number the viewing geometries: an orbit with another terrain model is a new one."""
-        return self.orbits * (self.terrains.max() + 1) + self.terrains
+        return self.orbits * (np.ptp(self.terrains) + 1) + self.terrains - self.terrains.min()
 
 
 class Prepared(NamedTuple):
@@ -288,16 +288,17 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     state = start_from(state, found)
 
     # 3. The scenes are then registered well enough to show faint texture. Two scenes have only one
-    # shift, which the rough solution does not improve.
+    # shift, which the rough solution does not improve. The speed already varies in time here,
+    # since the long pairs of ice that has slowed match no steady flow.
     reach = plan.reach
     if len(scenes.years) > 2:
-        state = converge(state, early, ROUGH)
+        state = converge(state, early, ROUGH, varies=settings.unsteady)
         report("searching again")
         reach = adapted(plan.reach, stack, state.velocity, limit)
         found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
         state = start_from(state, found, at_most(early, REACH.pairs[0]))
 
-    # 4. Solve all pairs, and let the speed vary in time.
+    # 4. Solve all pairs.
     report("solving")
     state = converge(state, pairs, varies=settings.unsteady)
 

@@ -30,7 +30,7 @@ from gdiv.pixels.arrays import Window, meet, whole_of
 from gdiv.pixels.contrast import describe_weights
 from gdiv.scenes.own_cube import FROM_DATA, restore_order, standardise_cube
 from gdiv.scenes.own_masks import Masks
-from gdiv.scenes.passes import share_unknown_orbits
+from gdiv.scenes.passes import date_terrain_change, share_unknown_orbits
 from gdiv.stack import STACK
 from gdiv.stack.assembly import Layers
 from gdiv.stack.averaging import Periods
@@ -278,11 +278,14 @@ def describe_problem(
     limit = (max_speed or np.inf) / spacing
     seasons = name_seasons(dates, find_latitude(cube))
     infrared = find_band([str(name) for name in cube.band.values], "nir")
-    scenes = pd.DataFrame({name: cube[name].values for name in ("time", "orbit", "resolution")})
+    facts = ("time", "orbit", "terrain", "resolution")
+    scenes = pd.DataFrame({name: cube[name].values for name in facts})
+    change = date_terrain_change(scenes, _find_middle(cube)[0])
     settings = replace(
         settings or Settings(),
         has_outline=FROM_DATA not in cube.glacier.attrs,
         parallax=min(PARALLAX, PARALLAX_PIXELS * spacing) * share_unknown_orbits(scenes) ** 0.5,
+        terrain_change=to_years(dates[:1].insert(1, change))[1] if change else np.inf,
     )
     return Problem(
         years=to_years(dates),
@@ -300,10 +303,14 @@ def describe_problem(
 
 def find_latitude(cube: xr.Dataset) -> float | None:
     """Find the latitude of the middle of a standard cube; None without a CRS."""
+    return _find_middle(cube)[1]
+
+
+def _find_middle(cube: xr.Dataset) -> tuple[float | None, float | None]:
     if not (crs := cube.attrs.get("crs")):
-        return None
+        return None, None
     to_degrees = pyproj.Transformer.from_crs(crs, 4326, always_xy=True)
-    return float(to_degrees.transform(float(cube.x.mean()), float(cube.y.mean()))[1])
+    return to_degrees.transform(float(cube.x.mean()), float(cube.y.mean()))
 
 
 def _describe(

@@ -88,7 +88,11 @@ class Timeline:
         self._midsummer = (phases.min() + phases.max()) / 2
         #: Length of the summer, years.
         self.summer = float(np.clip(np.ptp(phases), *SUMMER))
-        self.kinds = np.repeat(list(Kind), [1, 1, len(self.seasons) - 1, len(self.seasons), WAVES])
+        # A single scene shows no speed of its summer.
+        self._summers = np.array([len(each) > 1 for each in self._times.values()])
+        self.kinds = np.repeat(
+            list(Kind), [1, 1, len(self.seasons) - 1, self._summers.sum(), WAVES]
+        )
 
     def leads(self, years: Series, seasons: Integers) -> Series:
         """Compute the lead of each mode at some times, (times, modes)."""
@@ -101,7 +105,9 @@ class Timeline:
         starts[:1], ends[-1:] = -np.inf, np.inf
         annual = years[:, None].clip(starts, ends) - np.outer(years, shares)
         summers = (years[:, None] - middles) * (seasons[:, None] == self.seasons)
-        return np.column_stack([trend, cycle, annual, summers, self._waves(phase)])
+        return np.column_stack(
+            [trend, cycle, annual, summers[:, self._summers], self._waves(phase)]
+        )
 
     def _waves(self, phase: Series) -> Series:
         """Compute leads that vanish at both ends of the summer; shorter waves are weaker."""

@@ -55,7 +55,7 @@ from gdiv.stack.registration import (
 from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH
 from gdiv.stack.seasons import Span, Timeline
-from gdiv.stack.speed_in_time import Gradient, Nodes, SpeedFactor, measure_gradient
+from gdiv.stack.speed_in_time import Gradient, Nodes, Relaxation, SpeedFactor, measure_gradient
 from gdiv.stack.two_layers import STILL_X, TERMS, Fit
 
 #: Part of the information across a wall that is dropped; the rest keeps a solution.
@@ -74,6 +74,9 @@ class Stepping:
     most: int = 5
     #: The same for two scenes, whose single pair has more noise to follow.
     most_of_pair: int = 3
+    #: Years between two scenes for which one more step is taken. Ice that has lost half of its
+    #: speed is pixels away from steady flow in long pairs, which resist until they nearly match.
+    years_per_step: float = 4.0
     #: Factor of a step, which falls short because noise adds to the gradients.
     stride: float = 1.3
     #: Added to it where a step continues the last one. A right step would not settle at two.
@@ -231,7 +234,9 @@ def converge(
 ) -> Solution:
     """Take Gauss-Newton steps until the ice changes by less than the `tolerance`, pixels."""
     is_pair = len(state.stack.scenes.years) == 2
-    for _ in range(STEPS.most_of_pair if is_pair else STEPS.most):
+    longest = max(abs(pair.interval) for pair in pairs) * varies
+    most = STEPS.most + min(int(longest / STEPS.years_per_step), STEPS.most)
+    for _ in range(STEPS.most_of_pair if is_pair else most):
         state, change = take_step(state, pairs, registers, varies)
         if change < tolerance:
             break
@@ -426,12 +431,15 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
         state = replace(state, prior=Prior(cells, valley, stack.settings.physics))
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if judges:
-        new = Support(stack, state.registered, judges, start, cells.ice).fitted
-        old = Support(stack, state.registered, judges, state.velocity, cells.ice).fitted
+        leads = state.speed_factor.leads
+        new = Support(stack, state.registered, judges, start, cells.ice, leads=leads).fitted
+        old = Support(
+            stack, state.registered, judges, state.velocity, cells.ice, leads=leads
+        ).fitted
         is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better
         start = np.where(is_better[:, None], start, state.velocity)
         start *= ~_is_chance(state, start, np.maximum(new, old))[:, None]
-    speed_factor = SpeedFactor.steady(state.speed_factor.timeline, stack.scenes, Nodes(cells, flow))
+    speed_factor = replace(state.speed_factor, nodes=Nodes(cells, flow), relaxation=Relaxation())
     velocity = np.where(cells.ice[:, None], start, state.velocity).astype(np.float32)
     return replace(state, velocity=velocity, speed_factor=speed_factor, heading=0.0)
 

@@ -1,13 +1,14 @@
 """The speed factor f in ``v(x, t) = f(x, t) V(x)``, with as much freedom as the scenes carry.
 
-The amount of each mode of `Timeline` is a sum over three scales: all ice, a reach of the glacier,
-and a band along the flow. The trend and the years are nearly free on every scale, so that a local
-change keeps its size however much steady ice surrounds it. The images choose the spread of the
-seasonal modes. Ice hardly changes its direction, so a fit across the flow measures the noise.
+The amount of each mode of `Timeline` is a sum over four scales: all ice, a reach of the glacier, a
+band along the flow, and a section across it. Each scale fits what the larger ones leave. The trend
+and the years are nearly free on all but the last, so that a local change keeps its size however
+much steady ice surrounds it. The images choose all other spreads. Ice hardly changes its direction,
+so a fit across the flow measures the noise.
 """
 
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any, NamedTuple, Self
 
 import numpy as np
@@ -23,10 +24,10 @@ from gdiv.stack.seasons import Kind, Timeline
 
 #: Side of a node, cells. The scenes of one year show nothing smaller.
 NODE = 4
-#: Sigmas of the windows of a reach and of a band, along and across the flow, pixels.
-SCALES = ((48.0, 48.0), (24.0, 12.0))
-#: Area that shares its noise, pixels: that of a window between these two.
-NOISE_PIXELS = 4 * np.pi * np.prod(SCALES) ** 0.5
+#: Sigmas of the windows of a reach, a band and a section, along and across the flow, pixels.
+SCALES = ((48.0, 48.0), (24.0, 12.0), (8.0, 20.0))
+#: Area that shares its noise, pixels: that of a window between a reach and a band.
+NOISE_PIXELS = 4 * np.pi * np.prod(SCALES[:2]) ** 0.5
 #: Motion from which a pair begins to count, within a season and between seasons, pixels; it counts
 #: fully with one pixel more. Below, the two layers mix, which would read as a slow summer.
 SEPARATE = (2.0, 0.3)
@@ -66,7 +67,8 @@ class Nodes:
 
     def _window(self, along: float, across: float) -> sparse.csr_array:
         """Make the matrix that adds nodes under a Gaussian along the flow; sigmas are in pixels."""
-        near = self._tree.sparse_distance_matrix(self._tree, 2.5 * along, output_type="ndarray")
+        radius = 2.5 * max(along, across)
+        near = self._tree.sparse_distance_matrix(self._tree, radius, output_type="ndarray")
         i, j = near["i"], near["j"]
         flow = self.flow[i] + self.flow[j]
         ahead = ((self.centres[j] - self.centres[i]) * flow).sum(1) / (np.hypot(*flow.T) + 1e-9)
@@ -142,14 +144,15 @@ WHOLE = np.array([[0.5, 0.5, 0.03, 0.02, 0.03], [0.5, 0.1, 0.03, 0.02, 0.03]])
 LOCAL = np.array([0.03, 0.02, 0.01, 0.01, 0.01])
 #: Smallest spreads with which each of the `SCALES` is solved. The spreads that the images favour
 #: describe all ice, and would halve a change that only a part of it has.
-FREE = np.array([[0.5, 0, 0.1, 0, 0], [0.4, 0, 0.05, 0, 0]])
+FREE = np.array([[0.5, 0, 0.1, 0, 0], [0.4, 0, 0.05, 0, 0], [0, 0, 0, 0, 0]])
 
 
 @dataclass(frozen=True)
 class Variation:
     """Expected changes of the speed, and the false motions that imitate them."""
 
-    #: Spread from which the choice begins and the largest one, and the rounds of the choice.
+    #: Spread from which the choice begins and the largest one. On all ice, each step takes some
+    #: rounds of the choice; the smaller scales take one, and continue it in the next step.
     first_spread: float = 0.1
     largest_spread: float = 1.0
     rounds: int = 4
@@ -166,6 +169,9 @@ class Variation:
     scene_error: float = 0.02
     #: Smallest factor by which the equations overstate their precision.
     redundancy: float = 3.0
+    #: Change that is too small for any window, relative to that of the smallest one. Synthetic
+    #: reaches of 200 to 600 m lose 0.3 to 1 times as much as that window restores.
+    unresolved: float = 0.5
     #: Factor of a local step, which falls short because noise adds to the gradients.
     stride: float = 1.5
     #: Range of that factor on all ice, where a step can also overshoot.
@@ -180,6 +186,7 @@ class Estimate(NamedTuple):
 
     amounts: Series  # (nodes, modes); one node for all ice
     covariance: Series  # (nodes, modes, modes)
+    variances: Series  # (nodes, modes); of the prior
 
     def variance(self, weights: Series) -> Series:
         """Compute the variance of a weighted sum of the amounts, in each node."""
@@ -219,8 +226,9 @@ class SpeedFactor:
     def steady(cls, timeline: Timeline, scenes: Scenes, nodes: Nodes) -> Self:
         """Begin without any change."""
         nothing = np.zeros((1, len(timeline.kinds)))
-        whole = Estimate(nothing, np.zeros((1, nothing.size, nothing.size)))
-        local = Estimate(nothing.repeat(nodes.count, 0), whole.covariance)
+        variances = nothing + VARIATION.first_spread**2
+        whole = Estimate(nothing, np.zeros((1, nothing.size, nothing.size)), variances)
+        local = whole._replace(amounts=nothing.repeat(nodes.count, 0))
         return cls(timeline, scenes, nodes, whole, [local] * len(SCALES))
 
     @cached_property
@@ -240,7 +248,8 @@ class SpeedFactor:
     def error(self, weights: Series) -> Series:
         """Compute the error of ``amounts @ weights`` in each cell."""
         variance = sum(each.variance(weights) for each in [self.whole, *self.local])
-        return np.sqrt(self.nodes.to_cells @ np.broadcast_to(variance, self.nodes.count))
+        unresolved = VARIATION.unresolved * self.local[-1].amounts @ weights
+        return np.sqrt(self.nodes.to_cells @ (variance + unresolved**2))
 
     def error_of_mean(self, weights: Series) -> float:
         """Compute the error of its mean over all ice."""
@@ -259,15 +268,17 @@ class SpeedFactor:
         gradient, weight, cross_gradient, cross_weight = np.array(
             [each.nodes for each in gradients.values()]
         ).T
-        local = []
         further = (VARIATION.stride - 1) * gradient
         gradient = gradient + weight * (sum(each.amounts for each in self.local) @ modes.T)
-        for window, free in zip(self.nodes.windows, FREE, strict=True):
-            matrix, right = _normal(window, gradient, weight, modes, intervals)
-            _, longer = _normal(window, gradient + further, weight, modes, intervals)
-            noise = _redundancy(*_normal(window, cross_gradient, cross_weight, modes, intervals))
-            variances = _choose_variances(matrix / noise, right / noise, self.timeline.kinds, LOCAL)
-            local.append(_fit(matrix / noise, longer / noise, variances, free[self.timeline.kinds]))
+        local, kinds = [], self.timeline.kinds
+        for window, free, earlier in zip(self.nodes.windows, FREE, self.local, strict=True):
+            normal = partial(_normal, window, modes, intervals)
+            noise = _redundancy(*normal(cross_weight, cross_gradient))
+            matrix, right, longer = (
+                each / noise for each in normal(weight, gradient, gradient + further)
+            )
+            variances = _improve_variances(matrix, right, kinds, LOCAL, earlier.variances)
+            local.append(_fit(matrix, longer, variances, free[kinds]))
             gradient -= weight * (local[-1].amounts @ modes.T)
         speed = np.sqrt(np.average((self.nodes.flow**2).sum(1), weights=weight.sum(1) + 1e-9))
         whole = self._fit_whole(gradients, modes, max(speed, 1e-3), has_ground)
@@ -303,24 +314,34 @@ class SpeedFactor:
         kinds = np.repeat(len(Kind) + np.arange(2), [len(unit), false.shape[1] + 1])
         lowest = np.append(WHOLE[adrift], [VARIATION.scene_error, VARIATION.largest_spread])
         matrix, right = (rows.T * weight @ rows)[None], (gradient @ rows)[None]
-        variances = _choose_variances(matrix, right, np.append(timeline.kinds, kinds), lowest)
+        kinds = np.append(timeline.kinds, kinds)
+        variances = np.maximum(lowest, VARIATION.first_spread)[None, kinds] ** 2
+        for _ in range(VARIATION.rounds):
+            variances = _improve_variances(matrix, right, kinds, lowest, variances)
         found = _fit(matrix, right, variances)
         count = len(timeline.kinds)
-        return Estimate(found.amounts[:, :count], found.covariance[:, :count, :count])
+        return Estimate(
+            found.amounts[:, :count], found.covariance[:, :count, :count], variances[:, :count]
+        )
 
 
 def _normal(
-    window: Any, gradient: Series, weight: Series, modes: Series, intervals: Series
-) -> tuple[Series, Series]:
-    """Form the normal equations of the modes in each window, whatever its mean speed."""
+    window: Any, modes: Series, intervals: Series, weight: Series, *gradients: Series
+) -> list[Series]:
+    """Form the normal equations of the modes in each window, whatever its mean speed.
+
+    Return the matrix, and the right side of each of the `gradients`.
+    """
     rows = np.column_stack([intervals, modes])
     count = rows.shape[1]
     products = (rows[:, None] * rows[..., None]).reshape(len(rows), -1)
     matrix = (window @ (weight @ products)).reshape(-1, count, count)
-    right = window @ (gradient @ rows)
     shared = matrix[:, 1:, 0] / (matrix[:, :1, 0] + 1e-6)
-    matrix = matrix[:, 1:, 1:] - shared[..., None] * matrix[:, :1, 1:]
-    return matrix, right[:, 1:] - shared * right[:, :1]
+    rights = [window @ (each @ rows) for each in gradients]
+    return [
+        matrix[:, 1:, 1:] - shared[..., None] * matrix[:, :1, 1:],
+        *(each[:, 1:] - shared * each[:, :1] for each in rights),
+    ]
 
 
 def _redundancy(matrix: Series, right: Series) -> float:
@@ -331,23 +352,22 @@ def _redundancy(matrix: Series, right: Series) -> float:
     return max(float(found / ((inverse * matrix).sum() + 1e-9)), VARIATION.redundancy)
 
 
-def _choose_variances(matrix: Series, right: Series, kinds: Any, lowest: Series) -> Series:
-    """Find the variance (nodes, modes) of each kind of mode that some normal equations favour.
+def _improve_variances(
+    matrix: Series, right: Series, kinds: Any, lowest: Series, present: Series
+) -> Series:
+    """Move the variances (nodes, modes) towards those that some normal equations favour.
 
-    At that variance, the squared amounts equal it times the number that the images determine.
+    There, the squared amounts of a kind equal its variance times the number of its modes that the
+    images determine.
     """
     member = np.eye(len(lowest))[kinds]
-    variance = np.maximum(lowest, VARIATION.first_spread)[None] ** 2
-    for _ in range(VARIATION.rounds):
-        prior = variance[:, kinds]
-        covariance = np.linalg.inv(matrix + np.eye(len(kinds)) / prior[..., None])
-        amounts = (covariance @ right[..., None])[..., 0]
-        determined = (1 - np.einsum("nii->ni", covariance) / prior) @ member
-        squares = amounts**2 @ member
-        typical = squares.sum(0) / (determined.sum(0) + 1e-3)
-        variance = (VARIATION.freedom * typical + squares) / (VARIATION.freedom + determined)
-        variance = variance.clip(lowest**2, VARIATION.largest_spread**2)
-    return variance[:, kinds]
+    covariance = np.linalg.inv(matrix + np.eye(len(kinds)) / present[..., None])
+    amounts = (covariance @ right[..., None])[..., 0]
+    determined = (1 - np.einsum("nii->ni", covariance) / present) @ member
+    squares = amounts**2 @ member
+    typical = squares.sum(0) / (determined.sum(0) + 1e-3)
+    variance = (VARIATION.freedom * typical + squares) / (VARIATION.freedom + determined)
+    return variance.clip(lowest**2, VARIATION.largest_spread**2)[:, kinds]
 
 
 def _fit(matrix: Series, right: Series, variances: Series, free: Series | float = 0.0) -> Estimate:
@@ -358,4 +378,5 @@ def _fit(matrix: Series, right: Series, variances: Series, free: Series | float 
     unit, prior = np.eye(right.shape[1]), np.maximum(variances, free**2)
     inverse = np.linalg.inv(matrix + unit / prior[..., None])
     held_back = unit * (variances / prior**2)[..., None]
-    return Estimate((inverse @ right[..., None])[..., 0], inverse @ (matrix + held_back) @ inverse)
+    amounts = (inverse @ right[..., None])[..., 0]
+    return Estimate(amounts, inverse @ (matrix + held_back) @ inverse, variances)

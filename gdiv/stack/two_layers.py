@@ -43,6 +43,11 @@ from gdiv.pixels.tracing import (
 #: Penalty of the stationary layer where slow motion makes it look like the moving one. What rock
 #: shows belongs to its material; part of what ice shows is shading.
 ON_GROUND, ON_ICE = 10.0, 0.15
+#: Penalty of the unmoved second scene on ice, if the mean of other seasons shows the stationary
+#: layer too. A blend of the unmoved and the moved scene imitates any shorter motion and averages
+#: their noise, so a small penalty lets slow ice read about 1.3 pixels per pair. The value was
+#: chosen on the decade of the Rhone Glacier and on synthetic tongues, which freeze from about ten.
+BESIDE_MEAN = 3.0
 #: Penalty that takes a predictor out of the fit.
 WITHOUT = 1e9
 #: Energy of a patch below which nothing is fitted: a fortieth of the typical one.
@@ -96,10 +101,16 @@ class Fit(NamedTuple):
         return float(product / (energy + 1e-6))
 
 
-def stationary_penalty(cells: Cells, stationary: bool) -> Image:
-    """Penalty of each patch. Without `stationary`, it is infinite."""
-    penalty = cells.patch_mean(np.where(cells.ice, ON_ICE, ON_GROUND))
-    return penalty if stationary else np.full_like(penalty, np.inf)
+def stationary_penalties(cells: Cells, stationary: bool, has_mean: bool = False) -> Image:
+    """Penalise the unmoved second scene and the mean in each patch, (2, patches).
+
+    Without `stationary`, the penalties are infinite.
+    """
+    on_ice = BESIDE_MEAN if has_mean else ON_ICE, ON_ICE
+    penalties = np.array(
+        [cells.patch_mean(np.where(cells.ice, each, ON_GROUND)) for each in on_ice]
+    )
+    return penalties if stationary else np.full_like(penalties, np.inf)
 
 
 def fit_pair(
@@ -109,7 +120,7 @@ def fit_pair(
     motion: Image,
     chosen: Mask,
     cells: Cells,
-    penalty: Image,
+    penalties: Image,
     terms: int = TERMS,
 ) -> Fit:
     """Predict a scene from another and from the mean of other seasons, each moved and still.
@@ -118,23 +129,24 @@ def fit_pair(
     halfway. Fewer `terms` are faster: `STILL_X` omits the equations of the patches, and `FITTED`
     all equations.
     """
+    patches = len(cells.patches)
     _, of_patches, seen = products = (
         np.empty((cells.count, LANES), np.float32),
-        np.zeros((len(penalty), PRODUCTS), np.float32),
+        np.zeros((patches, PRODUCTS), np.float32),
         np.zeros(cells.count, bool),
     )
     images = first, *second, *mean, cells.zone_image
     motion = np.ascontiguousarray(motion, np.float32)
     _sum_products(*images, motion, chosen, cells.places, cells.zone, cells.patch, terms, *products)
-    windows = np.zeros((LANES, len(penalty) + LANES), np.float32)
+    windows = np.zeros((LANES, patches + LANES), np.float32)
     layers = np.zeros((FITTED + 1, windows.shape[1]), np.float32)
     around = cells.windows
     _add_windows(of_patches, around.indptr, around.indices, around.data, windows)
-    _fit_layers(windows, np.concatenate([penalty, np.ones(LANES, np.float32)]), layers)
+    _fit_layers(windows, np.hstack([penalties, np.ones((2, LANES), np.float32)]), layers)
     moving = np.zeros((cells.count * (terms > FITTED), 5), np.float32)
-    staying, both = np.empty((2, len(penalty) * (terms == TERMS), 5), np.float32)
+    staying, both = np.empty((2, patches * (terms == TERMS), 5), np.float32)
     _linearise(*products, cells.patch, layers, moving, staying, both)
-    score = np.copysign(np.sqrt(layers[SCORE]), layers[MOVED])[: len(penalty)]
+    score = np.copysign(np.sqrt(layers[SCORE]), layers[MOVED])[:patches]
     return Fit(Equations(moving), Equations(staying), Equations(both), score, seen, of_patches)
 
 
@@ -240,25 +252,28 @@ def _add_windows(
 
 
 @traced_kernel
-def _fit_layers(windows: Array, penalty: Array, layers: Array) -> None:
+def _fit_layers(windows: Array, penalties: Array, layers: Array) -> None:
     """Fit the window of each patch, and fill its column of `layers`."""
     n = windows.shape[1]
     for at in traced_range(0, n - LANES, REGISTER):
         sums = [load(windows, at + row * n, REGISTER) for row in range(LANES)]
-        for row, values in _fit_windows(sums, load(penalty, at, REGISTER)).items():
+        own = [load(penalties, at + row * n, REGISTER) for row in range(2)]
+        for row, values in _fit_windows(sums, own).items():
             store(layers, at + row * n, values)
 
 
-def _fit_windows(sums: Sequence[Value], penalty: Value) -> dict[int, Value]:
+def _fit_windows(sums: Sequence[Value], penalties: Sequence[Value]) -> dict[int, Value]:
     """Compute the rows of a fit from the list of products; each lane is one window."""
     pixels = sums[0]
     floor = FLOOR * (0.25 + pixels / 85)  # about FLOOR for the 64 of a full patch
     at_rest = _regress(sums, (floor, WITHOUT, floor, floor, WITHOUT))
     energy = sums[PRODUCT[MOVED, MOVED]] + floor
     alike = maximum(sums[PRODUCT[MOVED, STILL]] / energy, 1e-3)
-    ridge = minimum(floor + penalty * energy * alike * alike, WITHOUT)
-    still = _regress(sums, (floor, floor, ridge, ridge, ridge)).strengths[STILL]
-    fit = _regress(sums, (floor, floor, where(still < 0, WITHOUT, ridge), ridge, ridge))
+    of_still, of_mean = (
+        minimum(floor + each * energy * alike * alike, WITHOUT) for each in penalties
+    )
+    still = _regress(sums, (floor, floor, of_still, of_mean, of_mean)).strengths[STILL]
+    fit = _regress(sums, (floor, floor, where(still < 0, WITHOUT, of_still), of_mean, of_mean))
     weight = pixels / (fit.left + floor)
     # The moved mean also matches the first scene, whatever the second shows.
     gain = minimum(at_rest.left - fit.left, fit.only_moved)

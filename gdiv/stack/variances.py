@@ -77,6 +77,9 @@ class Scales:
     guess: int = 10
     #: False motion of an orbit that may pass for motion, with and without ground, pixels.
     orbit_error: tuple[float, float] = (0.2, 0.6)
+    #: Displacement of the ice by another terrain model, m. Thinning by 40 m displaces it by 7 m at
+    #: the edge of Sentinel-2's swath, and not at all in its middle.
+    terrain: float = 4.0
     #: Standard errors of the shifts' trend from which ground that follows it may be moving ice.
     suspect: float = 6.0
     #: Share of a slow motion that a stationary layer hides if it is as strong as all else. Set on
@@ -136,6 +139,8 @@ def fixed_variance(state: Solution, measured: Mask) -> Image:
     years, seasons = stack.scenes.years, stack.scenes.seasons
     groups = seasons if np.ptp(seasons) else np.arange(len(years))
     variance += drift_of_seasons(years, groups, stack.settings.parallax / stack.scenes.spacing) ** 2
+    if stack.has_new_terrain.any() and not stack.has_new_terrain.all():
+        variance[cells.ice] += (ERRORS.terrain / stack.scenes.spacing / np.ptp(years)) ** 2
     return (variance + suspect_drift(state) ** 2).astype(np.float32)
 
 

@@ -32,7 +32,7 @@ def source(image):
 def fit(first, second, motion, mean=None):
     mean = np.zeros_like(first) if mean is None else mean
     motions = np.tile(np.float32(motion), (CELLS.count, 1))
-    penalty = layer.stationary_penalty(CELLS, True)
+    penalty = layer.stationary_penalties(CELLS, True)
     return layer.fit_pair(first, source(second), source(mean), motions, CELLS.ice, CELLS, penalty)
 
 
