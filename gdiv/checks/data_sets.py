@@ -26,8 +26,8 @@ from gdiv.base.errors import FixableError, redacted
 from gdiv.base.files import cache_folder, expand_home, read_text
 from gdiv.base.installation import checkout
 from gdiv.base.safe_writing import remove_parts, replacing
+from gdiv.checks.decade_data import GLACIERS, STAKES, write_decade
 from gdiv.checks.swiss_data import (
-    CREDIT,
     CROPS,
     CRS,
     DEVELOPMENT_SITES,
@@ -63,7 +63,6 @@ RETRY = Retry(
     raise_on_status=False,
 )
 
-STAKES = "stakes.csv"
 NOTE = "NOTE.md"
 
 #: Environment variable that names the user's own folder; by default ``shared`` beside a checkout.
@@ -75,6 +74,10 @@ STACKS = {
     glacier: f"{'more-ice' if glacier in ('ischmeer', 'silvretta') else 'swiss'}/{glacier}"
     for glacier in CROPS
 }
+#: Set of each glacier with one scene a year from 2016 to 2026.
+DECADES = {glacier: f"decade/{glacier}" for glacier in GLACIERS}
+#: Set of each name of ``gdiv sample --real``.
+SAMPLES = STACKS | {f"{glacier}-decade": name for glacier, name in DECADES.items()}
 RHONE_GPS = "swiss/rhone-gps.csv"
 RHONE_TEST_GPS = "sources/rhone-gps-test.csv"
 SILVRETTA_GPS = "more-ice/silvretta-gps.csv"
@@ -185,16 +188,17 @@ def _mirrored_checksums() -> dict[str, str]:
 
 def write_real_sample(glacier: str, parent: Path) -> Path:
     """Write a folder named after a glacier, or complete it; no file of the user is replaced."""
-    if glacier not in STACKS:
-        raise DataError(f"there is no real sample {glacier!r}; choose from: {', '.join(STACKS)}")
+    if glacier not in SAMPLES:
+        raise DataError(f"there is no real sample {glacier!r}; choose from: {', '.join(SAMPLES)}")
     folder = parent / glacier
     is_empty = not folder.exists() or (folder.is_dir() and not any(folder.iterdir()))
     if not (is_empty or (folder / NOTE).is_file()):
         raise DataError(f"{folder} exists; write the sample to another folder")
-    scenes = make_set(STACKS[glacier])
+    scenes = make_set(SAMPLES[glacier])
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        _copy_scenes(scenes, folder, CREDIT + f"\n{GPS_CREDIT}" * (glacier in SURVEYED))
+        credit = read_text(scenes / NOTE) + f"\n{GPS_CREDIT}" * (glacier in SURVEYED)
+        _copy_scenes(scenes, folder, credit)
         if glacier in SURVEYED and not (folder / STAKES).exists():
             _add_stakes(glacier, folder)
     except DataError:
@@ -249,6 +253,7 @@ def _write_millan(originals: Sequence[Path], folder: Path) -> None:
 
 SETS = {
     **{name: Conversion(name, partial(write_scene_folder, key)) for key, name in STACKS.items()},
+    **{name: Conversion(name, partial(write_decade, key)) for key, name in DECADES.items()},
     RHONE_GPS: Conversion("gps", partial(write_surveys, "rhone", DEVELOPMENT_SITES)),
     RHONE_TEST_GPS: Conversion("gps", partial(write_surveys, "rhone", TEST_SITES)),
     SILVRETTA_GPS: Conversion("gps", partial(write_surveys, "silvretta", ())),

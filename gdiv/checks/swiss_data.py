@@ -150,18 +150,22 @@ def read_surveys(glacier: str, page: Path) -> pd.DataFrame:
     rows = rows[rows.date_to.str[:4].astype(int).between(*YEARS)]
 
     east, north = Transformer.from_crs(4326, LV03, always_xy=True).transform(rows.lon, rows.lat)
-    to_map = Transformer.from_crs(LV03, CRS, always_xy=True).transform
-    start = np.array(to_map(east, north))
-    end = np.array(to_map(east + rows.dx, north + rows.dy))
     days = (pd.to_datetime(rows.date_to) - pd.to_datetime(rows.date_from)).dt.days.to_numpy()
-    vx, vy = (end - start) * DAYS_PER_YEAR / days
+    start, (vx, vy) = project_surveys(east, north, rows.dx, rows.dy, days)
 
-    names = _name_by_number(rows.stake) if glacier == "rhone" else _name_by_place(rows, start)
+    names = _name_by_number(rows.stake) if glacier == "rhone" else name_by_place(rows, start)
     table = pd.DataFrame({"name": names, "start": rows.date_from, "end": rows.date_to})
     table = table.join(rows[["lon", "lat", "altitude"]].round(DECIMALS))
     table = table.assign(vx=vx.round(2), vy=vy.round(2), speed=np.hypot(vx, vy).round(2))
     table = table.dropna(subset="name")
     return table.sort_values(["name", "start", "altitude"], ascending=[True, True, False])
+
+
+def project_surveys(east: Any, north: Any, dx: Any, dy: Any, days: Any) -> tuple[Any, Any]:
+    """Turn starts and displacements in `LV03` into positions and velocities (2, n) in `CRS`."""
+    to_map = Transformer.from_crs(LV03, CRS, always_xy=True).transform
+    start, end = np.array(to_map(east, north)), np.array(to_map(east + dx, north + dy))
+    return start, (end - start) * DAYS_PER_YEAR / days
 
 
 def _name_by_number(stakes: pd.Series) -> pd.Series:
@@ -170,7 +174,7 @@ def _name_by_number(stakes: pd.Series) -> pd.Series:
     return names.where(names.isin(DEVELOPMENT_SITES + TEST_SITES))
 
 
-def _name_by_place(rows: pd.DataFrame, positions: np.ndarray) -> list[str]:
+def name_by_place(rows: pd.DataFrame, positions: np.ndarray) -> list[str]:
     """Count sites from the top of a glacier; a survey joins the first one near its position."""
     sites: list[complex] = []
     names = [""] * len(rows)

@@ -29,7 +29,7 @@ from gdiv.maps.overlays import CHECK_PLACE, Places, divide_line, read_places
 from gdiv.maps.stores import CHANGE_LAYERS, north_up
 from gdiv.maps.uncertainty import SIGNIFICANT
 from gdiv.maps.years import change_maps, list_years, upgrade, without_years
-from gdiv.pixels.arrays import Image
+from gdiv.pixels.arrays import Image, Mask
 
 #: Most cells of ice in the graph, whose routes then take a tenth of a second.
 MAX_CELLS = 15_000
@@ -87,13 +87,22 @@ def find_centreline(field: Field, through: Places | None = None) -> gpd.GeoSerie
     return gpd.GeoSeries([shapely.LineString(points)], crs=field.crs)
 
 
+def _shown_ice(field: Field) -> Mask:
+    """Leave out the ice that lies beyond the scenes; a line may cross a gap within them."""
+    unseen = field.ice & ~field.measured
+    if "count" in field.dataset:  # a vector that was left out has pairs
+        unseen &= field.dataset["count"].values == 0
+    frame = ~ndimage.binary_erosion(np.ones_like(unseen))
+    return field.ice & ~ndimage.binary_propagation(unseen & frame, mask=unseen)
+
+
 class _Cells:
     """The ice on a coarse grid, as a graph."""
 
     def __init__(self, field: Field) -> None:
         self.field = field
         # Masking a dataset also removes its outline, which then lies where the vectors end.
-        ice = field.measured if field.ice.all() else field.ice
+        ice = field.measured if field.ice.all() else _shown_ice(field)
         step = max(int(np.ceil(np.sqrt(ice.sum() / MAX_CELLS))), 1)
         self.size = step * field.spacing
         self.ice = ice[::step, ::step]

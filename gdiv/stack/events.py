@@ -58,6 +58,10 @@ class Events:
     #: Score from which the mean motion stands, and the distance from an event up to which it must.
     stands: float = 2.5
     near: float = 64.0
+    #: Largest displacement that another terrain model explains, along x and y in pixels. It acts
+    #: across the track, which runs nearly north to south. Scenes of 2025 show the tongues of the
+    #: Gorner and Unteraar glaciers two pixels further west, while the rock stays in place.
+    parallax: tuple[float, float] = (2.5, 1.5)
     #: Error of an event: of its motion in pixels, and relative to its difference from the mean.
     error: float = 0.3
     relative_error: float = 0.05
@@ -73,6 +77,7 @@ class Event(NamedTuple):
     error: Image
     measured: Mask
     doubted: Mask  # near the event, and the images show neither it nor the mean motion
+    is_displaced: bool = False  # the scenes may only show the ice in another place
 
     @property
     def area(self) -> int:
@@ -87,7 +92,8 @@ def find_events(state: Solution, limit: float) -> dict[Span, Event]:
     summers = _Search(state, state.registered, limit)
     events = _search_periods(state, summers, {})
     # An event lasts, and spreads: all periods get a closer search along its flow.
-    return _search_periods(state, summers, events) if events else events
+    has_any = any(event.area for event in events.values())
+    return _search_periods(state, summers, events) if has_any else events
 
 
 def _search_periods(
@@ -130,6 +136,12 @@ def _search_periods(
         beside = [events[each] for each in summers[n : n + 2] if each in events]
         keep(span, search.find([pair], state.velocity_in(span), guide, suspected(span), beside))
     return events
+
+
+def _may_be_parallax(displacements: Image) -> bool:
+    """Check that another terrain model could give nearly all of some displacements (cells, 2)."""
+    sizes = np.hypot(*(displacements / EVENTS.parallax).T)
+    return bool(sizes.size and np.quantile(sizes, 0.9) < 1)
 
 
 def _pairs_within(scenes: Scenes, season: int) -> list[Pair]:
@@ -197,6 +209,9 @@ class _Search:
         trust = (5 * cells.smooth(measured, AROUND)[:, None]).clip(0, 1)
         extra += (doubted & ~standing)[:, None] * (trust * around + (1 - trust) * summers)
         own, unseen = self._errors(np.hypot(*extra.T), typical_interval(pairs))
+        if is_year and not known.any() and _may_be_parallax(extra[measured] * pairs[0].interval):
+            doubted |= measured
+            return Event(0 * extra, doubted * unseen, known, doubted, is_displaced=True)
         return Event(extra, measured * own + doubted * unseen, measured, doubted)
 
     def _widen(self, extra: Image, known: Mask) -> Image:

@@ -27,7 +27,7 @@ from gdiv.stack.pairing import (
 from gdiv.stack.prior import Valley, find_valley
 from gdiv.stack.registration import PLACEMENT, KnownShift, orbits_are_separable
 from gdiv.stack.scene_contrast import Scenes
-from gdiv.stack.seasons import ENOUGH_SEASONS, Span
+from gdiv.stack.seasons import Span
 from gdiv.stack.two_layers import FITTED, Fit, Source, fit_pair, stationary_penalties
 
 
@@ -80,6 +80,8 @@ class Weighing:
     lasting: float = 8.0
     #: Motion up to which the two layers mix, pixels.
     mixed: float = 1.5
+    #: Lag class from which even slow ice has left its place.
+    long: int = ANNUAL + 2
 
 
 LAGS = Weighing()
@@ -94,12 +96,8 @@ class Stack:
         self.ties = ties  # pairs across a change of the terrain model, which only register
         self.settings = settings
         self.cells = Cells(scenes.ice, scenes.seen)
-        has_mean = np.unique(scenes.seasons).size >= ENOUGH_SEASONS
         #: Of the pairs within a season, and of those between seasons.
-        self.penalties = [
-            stationary_penalties(self.cells, settings.stationary, each)
-            for each in (False, has_mean)
-        ]
+        self.penalties = [stationary_penalties(self.cells, settings.stationary)] * 2
         #: Scenes after a possible change of the terrain model that no ties absorb.
         self.has_new_terrain = (scenes.years >= settings.terrain_change) & (not ties)
         self.main = main_pairs(pairs)
@@ -124,6 +122,13 @@ class Stack:
     def valley(self) -> Valley:
         """The shape of the ice before its flow is known, with walls on all sides."""
         return find_valley(self.cells, self.scenes.spacing, self.settings.has_outline)
+
+    def measure_pattern(self, registered: Scenes) -> None:
+        """Let the longest pairs show how much stays in place from one season to another."""
+        lag = min(max(pair.lag for pair in self.pairs), LAGS.long)
+        longest = [pair for pair in self.pairs if pair.lag >= lag]
+        in_place = correlate_in_place(self.cells, registered, longest)
+        self.penalties[1] = stationary_penalties(self.cells, self.settings.stationary, in_place)
 
     def span_of(self, pair: Pair) -> Span:
         """Name the earlier and the later season of a pair."""

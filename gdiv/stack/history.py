@@ -9,7 +9,7 @@ import numpy as np
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, WINDOW
 from gdiv.stack.assessment import STAYING
-from gdiv.stack.events import Event
+from gdiv.stack.events import EVENTS, Event
 from gdiv.stack.fitting import CHECK_WINDOW, SUPPORT, WINDOW_AREA, Support
 from gdiv.stack.pairing import ANNUAL, Pair, Pairs, at_most, typical_interval
 from gdiv.stack.seasons import Kind, Span
@@ -120,6 +120,9 @@ def trace_history(
         departure = np.hypot(*(state.velocity * (factor - usual_factor)[:, None] + event.extra).T)
         departs = event.measured & (departure > STATING.departs * usual_factor * speed)
         is_faster = factor - usual_factor > STATING.surge
+        # Within a summer, the scenes share their terrain model.
+        is_clear = (departure * (span[1] - span[0]) > EVENTS.parallax[0]) | (span[0] == span[1])
+        doubted = event.doubted | _is_missed(state, support, span) | is_faster & event.is_displaced
         periods[span] = Period(
             speed_factor=factor,
             extra=event.extra,
@@ -127,15 +130,15 @@ def trace_history(
             change=(speed_factor.amounts @ change).astype(np.float32),
             extra_error=event.error,
             warp=float(warp / np.ptp(timeline.ends(span)).clip(0.1)),
-            parallax=_parallax_in(state, span) * (len(spans) > 1),
+            parallax=_parallax_in(state, span, events) * (len(spans) > 1),
             mean_error=float(
                 np.hypot(speed_factor.error_of_mean(change), event.error.sum() / total_speed)
             ),
             pairs=pairs[n],
             is_seen=bool(is_seen[n]),
             measured=event.measured,
-            surging=is_known & (departs | is_faster & shown),
-            doubted=(event.doubted | _is_missed(state, support, span)) & ~event.measured,
+            surging=is_known & (departs | is_faster & is_clear & shown),
+            doubted=doubted & ~event.measured,
         )
 
     times = np.array([timeline.ends(span).mean() for span in spans])
@@ -145,14 +148,17 @@ def trace_history(
     return History(periods, shows_trend, _find_cycle(state, events, spans[0][0] < spans[0][1]))
 
 
-def _parallax_in(state: Solution, span: Span) -> float:
+def _parallax_in(state: Solution, span: Span, events: dict[Span, Event]) -> float:
     """Compute the false motion that the viewing geometry may give a period, pixels per year."""
     stack = state.stack
     first, last = (stack.scenes.seasons == season for season in span)
     counts = np.array([first.sum(), last.sum()]).clip(1)
     of_orbits = stack.settings.parallax * np.sqrt(np.sum(1 / counts))
     is_new = stack.has_new_terrain[first | last]
-    of_terrain = ERRORS.terrain * (is_new.any() and not is_new.all())
+    # Either summer of a displaced year may be the one that differs.
+    displaced = {season for ends, event in events.items() if event.is_displaced for season in ends}
+    is_displaced = span[0] < span[1] and not displaced.isdisjoint(span)
+    of_terrain = ERRORS.terrain * (is_displaced or (is_new.any() and not is_new.all()))
     length = np.ptp(state.speed_factor.timeline.ends(span)).clip(0.1)
     return float(np.hypot(of_orbits, of_terrain) / stack.scenes.spacing / length)
 

@@ -401,12 +401,14 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
     ground = visible_ground(scenes)
     known = stack.settings.known_shift if ground is None else None
     registration = place_scenes(scenes, [*stack.pairs, *stack.ties], ground, known)
+    registered = registration.apply(scenes)
+    stack.measure_pattern(registered)
     velocity = np.zeros((cells.count, 2), np.float32)
     return Solution(
         stack=stack,
         prior=Prior(cells, stack.valley, stack.settings.physics),
         registration=registration,
-        registered=registration.apply(scenes),
+        registered=registered,
         velocity=velocity,
         speed_factor=SpeedFactor.steady(timeline, scenes, Nodes(cells, velocity)),
         at_rest=stable_cells(stack) & (ground is not None),

@@ -43,11 +43,13 @@ from gdiv.pixels.tracing import (
 #: Penalty of the stationary layer where slow motion makes it look like the moving one. What rock
 #: shows belongs to its material; part of what ice shows is shading.
 ON_GROUND, ON_ICE = 10.0, 0.15
-#: Penalty of the unmoved second scene on ice, if the mean of other seasons shows the stationary
-#: layer too. A blend of the unmoved and the moved scene imitates any shorter motion and averages
-#: their noise, so a small penalty lets slow ice read about 1.3 pixels per pair. The value was
-#: chosen on the decade of the Rhone Glacier and on synthetic tongues, which freeze from about ten.
-BESIDE_MEAN = 3.0
+#: Penalty of the unmoved second scene on ice where nothing stays in place for years. A blend of the
+#: unmoved and the moved scene imitates any shorter motion and averages their noise, so with a small
+#: penalty, slow ice reads about 1.3 pixels per pair. Chosen on the decade of the Rhone Glacier.
+WITHOUT_PATTERN = 4.0
+#: Correlation in place from which that penalty is gone, since it would hold the ice back. The
+#: tongue of the Rhone Glacier has 0.05, and real rock under a synthetic flow 0.4.
+PATTERN = 0.35
 #: Penalty that takes a predictor out of the fit.
 WITHOUT = 1e9
 #: Energy of a patch below which nothing is fitted: a fortieth of the typical one.
@@ -101,15 +103,15 @@ class Fit(NamedTuple):
         return float(product / (energy + 1e-6))
 
 
-def stationary_penalties(cells: Cells, stationary: bool, has_mean: bool = False) -> Image:
+def stationary_penalties(cells: Cells, stationary: bool, in_place: Image | float = 1.0) -> Image:
     """Penalise the unmoved second scene and the mean in each patch, (2, patches).
 
-    Without `stationary`, the penalties are infinite.
+    `in_place` is the correlation of long pairs without motion in each cell. Without `stationary`,
+    the penalties are infinite.
     """
-    on_ice = BESIDE_MEAN if has_mean else ON_ICE, ON_ICE
-    penalties = np.array(
-        [cells.patch_mean(np.where(cells.ice, each, ON_GROUND)) for each in on_ice]
-    )
+    lacking = np.clip(1 - in_place / PATTERN, 0, 1)
+    on_ice = np.maximum(WITHOUT_PATTERN * lacking**2, ON_ICE), ON_ICE
+    penalties = np.array([cells.patch_mean(np.where(cells.ice, n, ON_GROUND)) for n in on_ice])
     return penalties if stationary else np.full_like(penalties, np.inf)
 
 

@@ -304,6 +304,7 @@ def _name_departures(differing: dict[int, Departure], pixels: int) -> list[str]:
     if years := [str(year) for year in doubted if year not in events]:
         notes.append(
             f"the scenes of {', '.join(years)} do not show the mean motion on parts of the ice, "
-            "which are flagged; if the flow is not steady, add scenes that are days apart"
+            "which are flagged; use scenes from one orbit and processing baseline, or add scenes "
+            "that are days apart if the flow is not steady"
         )
     return notes
