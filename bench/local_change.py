@@ -2,7 +2,7 @@
 
 ``python bench/local_change.py`` takes about three minutes of one core. It warps the scenes of two
 glaciers so that one part of the ice slows down, and compares the trend of that part with and
-without the warp. It also solves the tongue of the Rhone Glacier with two outlines.
+without the warp. It also solves the tongue of the Rhone Glacier in several crops.
 """
 
 import warnings
@@ -33,8 +33,9 @@ RATE, RADIUS = -0.1, 70
 CORE = 0.7
 #: Factor by which a scene is enlarged before its warp, so that the finest texture moves too.
 FINE = 4
-#: Northing of the upper end of the Rhone Glacier's tongue, m.
-TONGUE = 5_161_000
+#: Northings of the upper end of the Rhone Glacier's tongue, and of the crops of its scenes, m.
+TONGUE = 5_159_800
+CUTS = (np.inf, 5_162_000, 5_161_000, 5_160_000)
 
 
 def displace(image: Image, shift: Image) -> Image:
@@ -70,13 +71,12 @@ def score_place(cube: xr.Dataset, velocity: xr.Dataset, row: int, column: int) -
     return {"planted": planted, "found": found, "ratio": found / planted}
 
 
-def compare_outlines(cube: xr.Dataset, velocity: xr.Dataset) -> pd.DataFrame:
-    """Tabulate the change of the tongue, solved with the whole glacier and alone."""
+def compare_crops(cube: xr.Dataset) -> pd.DataFrame:
+    """Tabulate the change of the same tongue, solved with more or less of the glacier above it."""
     tongue = shapely.box(0, 0, 1e6, TONGUE)
-    alone = gdiv.velocity_from_stack(cube.sel(y=cube.y < TONGUE))
-    solutions = {"whole glacier": velocity, "tongue": alone}
-    changes = {name: each.gdiv.series(tongue).change[0] for name, each in solutions.items()}
-    return pd.Series(changes, name="change").rename_axis("outline").to_frame()
+    solutions = {cut: gdiv.velocity_from_stack(cube.sel(y=cube.y < cut)) for cut in CUTS}
+    changes = {cut: each.gdiv.series(tongue).change[0] for cut, each in solutions.items()}
+    return pd.Series(changes, name="change").rename_axis("scenes cut at").to_frame()
 
 
 def main() -> None:
@@ -89,7 +89,7 @@ def main() -> None:
         for place, (name, *middle) in PLACES.items()
     }
     print_table("Planted trends, m/yr per year", pd.DataFrame(rows).T.rename_axis("place"))
-    print_table("Tongue of the Rhone Glacier", compare_outlines(cubes["rhone"], solved["rhone"]))
+    print_table("Tongue of the Rhone Glacier", compare_crops(cubes["rhone"]))
     for sites, name in {"Development": RHONE_GPS, "Test": RHONE_TEST_GPS}.items():
         table = gdiv.compare_with_stakes(solved["rhone"], fetch_set(name))
         columns = ["measured", "estimated", "error", "flags"]

@@ -52,6 +52,8 @@ COLUMNS = (
     "overlap", "status", REPEATS_LABEL, "flags", "count",
 )  # fmt: skip
 COMPONENTS = ["vx", "vy", "vx_error", "vy_error"]
+#: Attribute of the table with the longitude and latitude of each stake, for the maps of a report.
+POSITIONS = "positions"
 #: Pixels beyond a point that its interpolation may read.
 MARGIN = 2
 EPOCH = pd.Timestamp("2000-01-01")
@@ -182,7 +184,10 @@ def compare_with_surveys(
         numbers = _match_years(stakes, maps, first, last)
         paths = Paths(origins[:, None], numbers[:, None], numbers >= 0)
         table = _compare(stakes, paths, maps, crs).drop(columns=COMPONENTS)
-    return table.filter(COLUMNS)
+    table = table.filter(COLUMNS)
+    degrees = stakes.geometry.to_crs(4326).get_coordinates().to_numpy().tolist()
+    table.attrs[POSITIONS] = dict(zip(stakes.name.astype(str), degrees, strict=True))
+    return table
 
 
 def _list_maps(velocity: xr.Dataset, stakes: gpd.GeoDataFrame) -> list[xr.Dataset]:
@@ -336,16 +341,17 @@ def _with_vectors(table: pd.DataFrame, travel: Points) -> pd.DataFrame:
     return table.assign(measured_vx=vx, measured_vy=vy, vector_difference=difference)
 
 
-def score_stakes(table: pd.DataFrame) -> dict[str, float]:
+def score_stakes(table: pd.DataFrame, with_flagged: bool = False) -> dict[str, float]:
     """Score the surveys that are ``compared``, except where a RAFT ``repeated`` its labels.
 
     ``misfit`` and ``vector_misfit`` are the mean absolute differences of the speeds and of the
     vectors (m/yr), ``speed_bias`` is the sum of the differences relative to that of the measured
-    speeds, and ``within`` counts the differences within one stated sigma.
+    speeds, and ``within`` counts the differences within one stated sigma. `with_flagged`, the
+    flagged surveys count too.
     """
     table = table.reindex(columns=table.columns.union(["vector_difference", REPEATS_LABEL]))
     is_repeated = table[REPEATS_LABEL].eq(True)
-    rows = table[(table.status == COMPARED) & ~is_repeated]
+    rows = table[table.status.isin([COMPARED, FLAGGED][: 1 + with_flagged]) & ~is_repeated]
     lacks_errors = len(rows) and rows.error.isna().all()
     return {
         "compared": len(rows),
@@ -355,6 +361,14 @@ def score_stakes(table: pd.DataFrame) -> dict[str, float]:
         "vector_misfit": float(rows.vector_difference.mean()),
         "speed_bias": float(rows.difference.sum() / (rows.measured.sum() or np.nan)),
     }
+
+
+def resurveyed(table: pd.DataFrame) -> pd.DataFrame:
+    """Select the compared surveys of the stakes that have such surveys in several years."""
+    rows = table[table.status == COMPARED]
+    if "year" not in table:
+        return rows[:0]
+    return rows[rows.groupby("name").year.transform("nunique") > 1]
 
 
 def state_bias(speed_bias: float) -> str:

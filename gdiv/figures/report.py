@@ -1,12 +1,12 @@
 """The report of a velocity or a region: one HTML file that needs no network."""
 
 from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
 import geopandas as gpd
-import numpy as np
 import pandas as pd
 import shapely
 import xarray as xr
@@ -16,7 +16,7 @@ from gdiv.base.safe_writing import has_mark, require_ending, write_result
 from gdiv.figures.animation import show_motion
 from gdiv.figures.markup import Html, embed_json, fill_page, join, read_web, tabulate, tag
 from gdiv.figures.report_contents import CENTRELINE, PICTURES, PROFILE, REPORT, Contents, Context
-from gdiv.figures.report_map import collect_map
+from gdiv.figures.report_map import collect_map, locate_shapes
 from gdiv.figures.report_sections import (
     SYNTHETIC,
     compare_maps,
@@ -24,9 +24,9 @@ from gdiv.figures.report_sections import (
     list_scenes,
     show_change,
     show_profile,
-    show_stakes,
     state_verdict,
 )
+from gdiv.figures.report_stakes import show_stakes
 from gdiv.maps.centrelines import tabulate_profile
 from gdiv.maps.field import Field
 from gdiv.maps.flags import HALF
@@ -92,7 +92,9 @@ def render_report(contents: Contents) -> str:
         else "",
         "sections": join_sections({title: write(contents) for title, write in SECTIONS.items()}),
     }
-    return render_page(texts, collect_map(contents.field, contents.line, context.image))
+    return render_page(
+        texts, collect_map(contents.field, contents.line, context.image, contents.stakes)
+    )
 
 
 def extend_report(page: str, lead: Html, bodies: Mapping[str, Html]) -> str:
@@ -164,10 +166,7 @@ def _count_results(table: pd.DataFrame, mapped: int) -> Html:
 
 
 def _describe(key: str, name: str, shape: shapely.Geometry, field: Field) -> dict[str, Any]:
-    def locate(part: shapely.Geometry) -> list[Any]:
-        rows, columns = field.to_pixels(shapely.get_coordinates(part))
-        return (np.stack([columns, rows], 1) + 0.5).round(1).tolist()
-
+    locate = partial(locate_shapes, field)
     west, south, east, north = shape.bounds
     return {
         "key": key,

@@ -7,9 +7,11 @@ from functools import cached_property
 import geopandas as gpd
 import numpy as np
 import pandas as pd
+import shapely
 import xarray as xr
 
 from gdiv.checks.other_map import OtherMap
+from gdiv.checks.stake_comparison import POSITIONS
 from gdiv.figures.background import place_image
 from gdiv.maps.areas import average_years
 from gdiv.maps.centrelines import find_centreline, sample_profile
@@ -21,7 +23,9 @@ from gdiv.pixels.arrays import Image
 #: Files that `gdiv.figures.report.companion_files` may make; a user opens the report first.
 REPORT = "report.html"
 MAP = "map.png"
+#: Pictures that are also written as files.
 PICTURES = (MAP, "speed_in_time.png", "profile_in_time.png", "trend.png")
+STAKES = "stakes.png"
 CENTRELINE = "centreline.geojson"
 PROFILE = "profile.csv"
 COMPANIONS = (*PICTURES, CENTRELINE, PROFILE, REPORT)
@@ -75,11 +79,23 @@ class Contents:
         return average_years(self.velocity)
 
     @cached_property
+    def stakes(self) -> gpd.GeoSeries:
+        """The stakes that lie on the map, by name."""
+        table = self.context.stakes
+        known = {} if table is None else table.attrs.get(POSITIONS, {})
+        names = [] if table is None else [n for n in table.name.astype(str).unique() if n in known]
+        points = gpd.GeoSeries([shapely.Point(known[name]) for name in names], names, crs=4326)
+        points = points.to_crs(self.field.crs)
+        x, y = self.velocity.x.values, self.velocity.y.values
+        return points[points.intersects(shapely.box(x[0], y[-1], x[-1], y[0]))]
+
+    @cached_property
     def pictures(self) -> dict[str, bytes]:
         """PNG files by name."""
         from gdiv.figures.graphs import plot_profile_in_time, plot_speed_along, plot_year_means
         from gdiv.figures.speed_maps import draw_course, has_trend, plot_speed_map, plot_trend
-        from gdiv.figures.style import as_png, with_heading
+        from gdiv.figures.stake_plots import plot_agreement
+        from gdiv.figures.style import as_png, draw_stakes, with_heading
 
         velocity, profile, image = self.velocity, self.profile, self.context.image
         speed_map = plot_speed_map(velocity, image=image)
@@ -89,6 +105,10 @@ class Contents:
             other = self.context.other_map
             beside = {f"{other.label}, {other.period}": other.at(profile)} if other else {}
             figures["profile.png"] = plot_speed_along(profile, beside)
+        if len(self.stakes):
+            draw_stakes(speed_map.axes[0], self.stakes)
+        if self.context.stakes is not None and self.context.stakes.estimated.notna().any():
+            figures[STAKES] = plot_agreement(self.context.stakes)
         if is_stack(velocity):
             figures["speed_in_time.png"] = plot_year_means(velocity, self.years)
         if is_stack(velocity) and profile is not None:

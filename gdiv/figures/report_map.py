@@ -11,6 +11,7 @@ import numpy.typing as npt
 import pandas as pd
 import PIL.Image
 import pyproj
+import shapely
 import xarray as xr
 from matplotlib import colormaps
 from matplotlib.colors import Normalize
@@ -28,6 +29,7 @@ from gdiv.figures.style import (
 from gdiv.maps.field import Field
 from gdiv.maps.flags import DOUBTS, FLAGS, is_doubted
 from gdiv.maps.periods import format_period
+from gdiv.maps.uncertainty import stands_out
 from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Image, Mask
 
@@ -63,6 +65,7 @@ def collect_map(
     field: Field,
     centreline: gpd.GeoSeries | None = None,
     image: Image | None = None,
+    stakes: gpd.GeoSeries | None = None,
     max_side: int = MAX_SIDE,
 ) -> dict[str, Any]:
     """Collect the data of the scripts. Positions count pixels from the upper left corner."""
@@ -93,12 +96,11 @@ def collect_map(
 
     # 2. Paint the layers, and find the direction of the ice that moves clearly.
     views = _paint_speeds(speeds)
-    views += [_paint_change(each, number) for number, each in enumerate(others, len(speeds))]
+    side = field.spacing * step / velocity.attrs.get("solved_pixel", field.spacing)
+    views += [_paint_change(each, n, side) for n, each in enumerate(others, len(speeds))]
     turns = np.round(np.arctan2(-vy, vx) / (2 * np.pi) * LEVELS) % LEVELS
     arrows = np.where(speeds[0].values > 2 * error, turns, LEVELS)
 
-    line = np.empty((0, 2)) if centreline is None else np.array(centreline.iloc[0].coords)
-    rows, columns = field.to_pixels(line)
     return {
         "size": field.ice.shape[::-1],
         "pixel": field.pixel,
@@ -110,10 +112,17 @@ def collect_map(
         "views": views if np.isfinite(speeds[0].values).any() else [],
         "arrows": _encode(arrows[ice], "u1"),
         "doubts": [(FLAGS[name], label) for name, label in DOUBTS.items()],
-        "line": (np.stack([columns, rows], 1) + 0.5).round(1).tolist(),
+        "line": locate_shapes(field, centreline),
+        "stakes": locate_shapes(field, stakes),
         "degrees": locate_nodes(field),
         "scene": _encode_scene(image),
     }
+
+
+def locate_shapes(field: Field, shapes: Any) -> list[Any]:
+    """List the vertices of some shapes, or of None, in pixels from the upper left corner."""
+    rows, columns = field.to_pixels(shapely.get_coordinates(shapes))
+    return list((np.stack([columns, rows], 1) + 0.5).round(1).tolist())
 
 
 def _choose_step(ice: Mask, readings: int, max_side: int) -> int:
@@ -142,10 +151,10 @@ def _paint_speeds(speeds: list[Reading]) -> list[dict[str, Any]]:
     ]
 
 
-def _paint_change(change: Reading, number: int) -> dict[str, Any]:
+def _paint_change(change: Reading, number: int, side: float) -> dict[str, Any]:
     limit = signed_limit(change.values, change.errors)
     norm = Normalize(-limit, limit)
-    is_unsure = is_doubted(change.flags) | (abs(change.values) <= 2 * change.errors)
+    is_unsure = is_doubted(change.flags) | ~stands_out(change.values, change.errors, side)
     layer = _describe_layer(f"{change.label} ({change.unit})", change.values, SIGNED, norm)
     layer |= {"reading": number, "hatching": _paint_mask(is_unsure & np.isfinite(change.values))}
     return _describe_view(change.label, SIGNED, [layer])

@@ -4,12 +4,10 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-import numpy as np
 import pandas as pd
 
 from gdiv.base.errors import counted
 from gdiv.base.formats import is_early_stack
-from gdiv.checks.stake_comparison import COMPARED, OTHER_PERIOD, score_stakes, state_bias
 from gdiv.figures.markup import (
     Html,
     as_sentence,
@@ -20,6 +18,7 @@ from gdiv.figures.markup import (
     tag,
 )
 from gdiv.figures.report_contents import MAP, Contents
+from gdiv.figures.report_stakes import lead_with_stakes
 from gdiv.geo.sensors import SENTINEL_2, name_colour
 from gdiv.maps.areas import states_change
 from gdiv.maps.field import Field
@@ -36,8 +35,8 @@ STEADY = (
     "it again to measure a trend"
 )
 EVIDENCE = (
-    "The speeds from this method have been validated against GPS on one glacier. Its trends, "
-    "seasonal cycles, surges and the uncertainties of changes have not been validated in the field."
+    "The speeds and trends from this method have been compared with GPS on two Alpine glaciers. "
+    "Its seasonal cycles and surges have not been validated in the field."
 )
 PAIRS = (
     "this map was computed from pairs of images, which underestimate the speed where shading or "
@@ -131,8 +130,6 @@ def _state_result(contents: Contents) -> Html:
         if change := velocity.attrs.get("change") if is_stack(velocity) else None:
             lead.append(f" Over time: {change.rstrip('.')}.")
         facts.append(as_sentence(headline.state_errors()))
-    if surveyed := _state_surveyed_change(contents.context.stakes):
-        lead.append(f" {surveyed}")
     if months := velocity.attrs.get("months"):
         facts.insert(0, f"By month: {months}.")
     if is_stack(velocity) and velocity.attrs.get("seasons"):
@@ -153,25 +150,8 @@ def _state_result(contents: Contents) -> Html:
         facts.append("Each year is labelled by the summer in which it ends.")
     facts.append("Uncertainties (±) are one standard error.")
     evidence = tag("p", EVIDENCE) if is_stack(velocity) else ""
-    return join(tag("p", *lead, class_="lead"), tag("p", " ".join(facts)), evidence)
-
-
-def _state_surveyed_change(table: pd.DataFrame | None) -> str:
-    """Compare the first and the last year of each stake that was surveyed in several."""
-    if table is None or "year" not in table:
-        return ""
-    surveys = table[(table.status != OTHER_PERIOD) & table.measured.notna()]
-    by_stake = surveys.groupby(["name", "year"]).measured.mean().groupby("name")
-    changes = (by_stake.last() - by_stake.first())[by_stake.size() > 1]
-    if changes.empty:
-        return ""
-    median = changes.median()
-    word, count = ("slower", (changes < 0).sum()) if median < 0 else ("faster", (changes > 0).sum())
-    stakes = counted(len(changes), "resurveyed stake")
-    return (
-        f"In the field measurements, the last year was {word} than the first at {count} of "
-        f"{stakes}; the median change is {'+' * bool(median > 0)}{format_value(median)} m/yr."
-    )
+    stakes = lead_with_stakes(contents)
+    return join(tag("p", *lead, class_="lead"), stakes, tag("p", " ".join(facts)), evidence)
 
 
 def show_profile(contents: Contents) -> Html:
@@ -228,8 +208,8 @@ def show_change(contents: Contents) -> Html:
         "speed_in_time.png": "Mean speed of the trusted ice in each year.",
         "profile_in_time.png": "Speed along the centreline in each year.",
         "trend.png": (
-            "Trend of the speed. In hatched areas, the trend is not significant or the vectors are "
-            "flagged."
+            "Trend of the speed. In hatched areas, the vectors are flagged or the trend is not "
+            "significant. The test allows for the number of places on the map."
         ),
     }
     return join(
@@ -239,37 +219,6 @@ def show_change(contents: Contents) -> Html:
         tag("p", series),
         *(show_picture(pictures.get(name), caption) for name, caption in captions.items()),
     )
-
-
-def show_stakes(contents: Contents) -> Html:
-    """Compare with the stakes; the scores count only the status "compared"."""
-    table = contents.context.stakes
-    if table is None or table.empty:
-        return tag(
-            "p",
-            "No stake or GPS data were compared, so this map has not been validated in the field.",
-        )
-    compared = (table.status == COMPARED).sum()
-    text = f"{compared} of {counted(len(table), 'survey')} could be compared."
-    scores = score_stakes(table)
-    sentences = {
-        "misfit": f" The speeds differ by {format_value(scores['misfit'])} m/yr on average.",
-        "vector_misfit": f" The vectors differ by {format_value(scores['vector_misfit'])} m/yr.",
-        "speed_bias": f" {as_sentence(state_bias(scores['speed_bias']))}",
-    }
-    text += "".join(each for name, each in sentences.items() if np.isfinite(scores[name]))
-    rows = [
-        (
-            row.name,
-            getattr(row, "year", "–"),
-            format_value(row.measured),
-            format_value(row.estimated, row.error),
-            row.status,
-        )
-        for row in table.itertuples()
-    ]
-    headings = "stake", "year", "measured, m/yr", "map, m/yr", "status"
-    return join(tag("p", text), tabulate(headings, rows))
 
 
 def list_scenes(contents: Contents) -> Html:

@@ -67,6 +67,7 @@ from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, shar
 from gdiv.maps.overlays import CHECK_PLACE, Places
 from gdiv.maps.standard_form import standardise_velocity
 from gdiv.maps.stores import north_up
+from gdiv.maps.uncertainty import stands_out
 from gdiv.maps.units import in_metres_per_year
 from gdiv.maps.years import without_years
 from gdiv.pixels.arrays import Image, Mask
@@ -245,7 +246,9 @@ def plot_velocity(
 def plot_trend(
     velocity: xr.Dataset, image: Image | None = None, *, ax: Axes | None = None
 ) -> Figure:
-    """Map the trend of the speed, with hatching where it is flagged or not significant at 2 sigma.
+    """Map the trend of the speed, with hatching where it is flagged or not significant.
+
+    The test allows for the number of places: chance leaves a spot unhatched on one map in twenty.
 
     Parameters
     ----------
@@ -274,7 +277,9 @@ def plot_trend(
     ice = thin_image(find_ice(velocity))
     trend = np.where(ice, thin_image(velocity.v_trend.values), np.nan)
     error = np.where(ice, thin_image(velocity.v_trend_error.values), np.nan)
-    is_unsure = is_doubted(thin_image(velocity["flags"].values)) | (abs(trend) <= 2 * error)
+    spacing = abs(float(velocity.x[1] - velocity.x[0]))
+    side = spacing * velocity.x.size / ice.shape[1] / velocity.attrs.get("solved_pixel", spacing)
+    is_unsure = is_doubted(thin_image(velocity["flags"].values)) | ~stands_out(trend, error, side)
     limit = signed_limit(trend, error)
 
     height = 4.3 * np.clip(trend.shape[0] / trend.shape[1], 0.6, 1.1) + 1.1
@@ -283,7 +288,7 @@ def plot_trend(
     picture = draw_image(axis, trend, velocity, "", SIGNED, Normalize(-limit, limit), image)
     draw_colour_bar(picture, axis, "slower   ←   m/yr per year   →   faster", "both")
     styles = {
-        "not significant (2 sigma), or flagged": (is_unsure & np.isfinite(trend), "none", "////"),
+        "not significant, or flagged": (is_unsure & np.isfinite(trend), "none", "////"),
         "no value": (ice & np.isnan(trend), NO_VALUE, ""),
     }
     handles = []

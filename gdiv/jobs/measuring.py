@@ -25,7 +25,13 @@ from gdiv.base.files import read_text
 from gdiv.base.parallel import connect, use_cluster
 from gdiv.catalog import services_of
 from gdiv.checks.other_map import OtherMap, fetch_mosaic, read_other_map
-from gdiv.checks.stake_comparison import COMPARED, compare_with_surveys, score_stakes, state_bias
+from gdiv.checks.stake_comparison import (
+    COMPARED,
+    FLAGGED,
+    compare_with_surveys,
+    score_stakes,
+    state_bias,
+)
 from gdiv.checks.stake_files import STAKES, read_stake_table
 from gdiv.checks.surveys import StakeError
 from gdiv.figures.report_contents import Context
@@ -313,15 +319,16 @@ def summarise_stakes(table: pd.DataFrame, path: Path) -> dict[str, Any]:
         "surveys": len(table),
         "status": {str(name): int(count) for name, count in table.status.value_counts().items()},
         **_score(compared),
+        "with_flagged": _score(table, with_flagged=True),
         "years": {str(year): _score(rows) for year, rows in compared.groupby("year")},
         "units": UNITS,
     }
 
 
-def _score(compared: pd.DataFrame) -> dict[str, Any]:
-    scores = score_stakes(compared)
+def _score(table: pd.DataFrame, with_flagged: bool = False) -> dict[str, Any]:
+    scores = score_stakes(table, with_flagged)
     finite = {name: scores[name] if np.isfinite(scores[name]) else None for name in UNITS}
-    return {"compared": len(compared)} | finite
+    return {"compared": scores["compared"]} | finite
 
 
 def format_stakes(summary: dict[str, Any]) -> str:
@@ -331,6 +338,8 @@ def format_stakes(summary: dict[str, Any]) -> str:
     lines = [f"stakes of {summary['file']}: {', '.join(counts)}"]
     by_year = summary["years"]
     rows = by_year | {"all years": summary} if len(by_year) > 1 else by_year
+    if FLAGGED in summary["status"]:
+        rows = rows | {"with the flagged surveys": summary["with_flagged"]}
     for label, scores in rows.items():
         parts = [
             counted(scores["compared"], "survey"),

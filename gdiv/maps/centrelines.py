@@ -87,13 +87,16 @@ def find_centreline(field: Field, through: Places | None = None) -> gpd.GeoSerie
     return gpd.GeoSeries([shapely.LineString(points)], crs=field.crs)
 
 
-def _shown_ice(field: Field) -> Mask:
+def _find_unseen(field: Field) -> Mask:
+    """Find the ice without a vector, unless it has pairs and its vector was only left out."""
+    return field.ice & ~field.measured & ~(field.read("count") > 0)
+
+
+def _within_scenes(field: Field) -> Mask:
     """Leave out the ice that lies beyond the scenes; a line may cross a gap within them."""
-    unseen = field.ice & ~field.measured
-    if "count" in field.dataset:  # a vector that was left out has pairs
-        unseen &= field.dataset["count"].values == 0
+    unseen = _find_unseen(field)
     frame = ~ndimage.binary_erosion(np.ones_like(unseen))
-    return field.ice & ~ndimage.binary_propagation(unseen & frame, mask=unseen)
+    return np.asarray(field.ice & ~ndimage.binary_propagation(unseen & frame, mask=unseen))
 
 
 class _Cells:
@@ -102,12 +105,13 @@ class _Cells:
     def __init__(self, field: Field) -> None:
         self.field = field
         # Masking a dataset also removes its outline, which then lies where the vectors end.
-        ice = field.measured if field.ice.all() else _shown_ice(field)
+        ice = field.measured if field.ice.all() else _within_scenes(field)
         step = max(int(np.ceil(np.sqrt(ice.sum() / MAX_CELLS))), 1)
         self.size = step * field.spacing
         self.ice = ice[::step, ::step]
         rows, columns = (step * index for index in np.nonzero(self.ice))
         self.points = field.to_map(rows, columns)
+        self.is_unseen = _find_unseen(field)[rows, columns]
         #: Distance to the margin, in cells. Ice that leaves the map has no margin there.
         self.clearance = ndimage.distance_transform_edt(self.ice)[self.ice]
         vectors = np.nan_to_num(field.vectors[:, rows, columns]).T
@@ -208,6 +212,7 @@ class _Cells:
         distance = np.hypot(*(self.points - middle).T)
         progress += DEAD_PROGRESS * (distance - distance[start])
         progress[previous == np.arange(previous.size)] = 0  # no route leads there
+        progress[self.is_unseen] = 0
         route = [int(progress.argmax()) if progress.max() > 0 else start]
         while route[-1] != start:
             route.append(previous[route[-1]])

@@ -8,7 +8,7 @@ import numpy as np
 import numpy.typing as npt
 import pandas as pd
 import xarray as xr
-from scipy.special import chdtrc
+from scipy.special import chdtrc, ndtr, ndtri
 
 from gdiv.base.conventions import DAYS_PER_YEAR
 from gdiv.pixels.arrays import Series
@@ -28,6 +28,8 @@ FLUX_UNITS = {1e9: "km³/yr", 1e6: "million m³/yr", 1e3: "thousand m³/yr", 1.0
 
 #: Standard errors from which a trend or a speed is significant; chance gives that once in twenty.
 SIGNIFICANT = 2.0
+#: Solved pixels that share one test of a map of change: the smallest window of the speed factor.
+TEST_AREA = 2000
 #: Probability below which chance does not explain the scatter of the years around their line.
 UNLIKELY = 0.002
 #: Speed of a year over the median from which a trend would mislead.
@@ -77,6 +79,16 @@ def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float
     independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
     variance = float(np.mean(finite**2)) * (COMMON + (1 - COMMON) / independent)
     return min(float(np.sqrt(variance)), shared)
+
+
+def stands_out(values: Any, errors: Any, side: float) -> Any:
+    """Find the significant cells of a map whose cells have a `side` in solved pixels.
+
+    The limit rises with the area (Bonferroni), so that chance marks a place on as few whole maps
+    as `SIGNIFICANT` marks single places.
+    """
+    tests = max(np.isfinite(values).sum() * side**2 / TEST_AREA, 1)
+    return abs(values) > -ndtri(ndtr(-SIGNIFICANT) / tests) * errors
 
 
 def format_value(value: float, error: float = np.nan) -> str:

@@ -119,7 +119,7 @@ function showReadout(reading, cell, [x, y]) {
   Object.assign(readout.style, { left: `${left}px`, top: `${isCut ? y + READOUT_GAP : above}px` });
 }
 
-// Draw the map: scene, colours, hatching, arrows, centreline, chosen point and scale.
+// Draw the map: scene, colours, hatching, arrows, centreline, stakes, chosen point and scale.
 const ARROW_GAP = 26; // screen pixels, as are the next two; all chosen by eye
 const HATCH_GAP = 6;
 const LONGEST_SCALE = 130;
@@ -215,6 +215,12 @@ function drawMap() {
   pen.beginPath();
   for (const place of data.line) pen.lineTo(...toScreen(place));
   strokeOutlined(1.4, "#f0a050");
+  for (const place of data.stakes) {
+    pen.beginPath();
+    pen.arc(...toScreen(place), 3, 0, 2 * Math.PI);
+    Object.assign(pen, { fillStyle: INK, strokeStyle: "white", lineWidth: 1 }).fill();
+    pen.stroke();
+  }
   if (numbers[state.cell] >= 0) {
     pen.beginPath();
     pen.arc(...toScreen(centreOf(state.cell)), 7, 0, 2 * Math.PI);
@@ -284,9 +290,10 @@ function showLegend() {
   byId("ticks").replaceChildren();
   for (const tick of shownLayer().ticks) append(byId("ticks"), "span", tick);
   byId("hatching").textContent =
-    `Hatched: flagged${isSigned ? ", or within 2 sigma of zero" : ""}.` +
+    `Hatched: flagged${isSigned ? ", or not significant" : ""}.` +
     (state.view === data.views[0] ? " Arrows: mean flow." : "") +
-    (data.line.length ? " Orange: centreline." : "");
+    (data.line.length ? " Orange: centreline." : "") +
+    (data.stakes.length ? " Black dots: stakes." : "");
 }
 
 // The first period is the mean, and the others are the years.
