@@ -28,7 +28,7 @@ TOOLS = (
     "gdiv.study.of_folder", "gdiv.study.freshness", "gdiv.study.examples", "gdiv.stack.two_scenes",
     "gdiv.maps.exports", "gdiv.maps.qgis", "gdiv.maps.strain", "gdiv.maps.trajectories",
     "gdiv.figures.drawing", "gdiv.twin.sample_pair",
-    "gdiv.checks.data_sets", "gdiv.checks.swiss_data",
+    "gdiv.checks.data_sets", "gdiv.checks.swiss_data", "gdiv.checks.decade_data",
 )  # fmt: skip
 #: Packages that only rooms above `pixels` may import, since it takes arrays.
 FILES_AND_TABLES = {"xarray", "dask", "pandas", "geopandas", "rasterio", "stackstac", "rioxarray"}

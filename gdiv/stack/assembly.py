@@ -373,6 +373,7 @@ class Layers:
         on_ice = self._surface.metres * blend.lengths(partial(periods.change_error, span))
         change = np.where(self._surface.ice, on_ice, year.v_error)
         year["v_change_error"] = (YX, change + 0 * year.v.values, CHANGE_ERROR)
+        year["v_error"] = year.v_error.copy(data=np.fmax(change, year.v_error) + 0 * year.v)
         surging = blend.mask(lambda block: own(block).surging) & ~missing
         rows, columns = np.nonzero(surging[self._inner])
         return year.assign_coords(periods.label(span, self._dates)), Departure(

@@ -233,3 +233,16 @@ def test_a_stack_has_the_published_pixels(mirror):
 )
 def test_the_surveys_are_the_published_ones(mirror, name):
     assert need_set(name).read_text() == data_sets.make_set(name).read_text()
+
+
+@pytest.mark.slow
+def test_a_decade_is_a_stack_with_stable_ground_stakes_and_its_live(serve, tmp_path):
+    serve(need_set("decade/mirror"))
+    assert main(["sample", "--real", "corbassiere-decade", str(tmp_path)]) == 0
+    cube = gdiv.open_stack(folder := tmp_path / "corbassiere-decade")
+    assert cube.time.dt.year.values.tolist() == list(range(2016, 2027)) and cube.stable.any()
+    stakes, cells = pd.read_csv(folder / "stakes.csv"), pd.read_csv(folder / "its-live.csv")
+    assert len(stakes) == 63 and stakes.speed.median() == pytest.approx(8, abs=3)
+    on_grid = cube.glacier.sel(x=cells.x.to_xarray(), y=cells.y.to_xarray(), method="nearest")
+    assert on_grid.mean() > 0.5, "most cells of ITS_LIVE lie on the ice"
+    assert all(word in (folder / "NOTE.md").read_text() for word in ("SEN2SR", "CC BY", "GLAMOS"))

@@ -17,12 +17,13 @@ from yearly_maps import slowing_channel, with_time_axis
 
 import gdiv
 from gdiv.figures.report_contents import COMPANIONS, Contents, Context
+from gdiv.figures.report_map import collect_map
 from gdiv.figures.report_sections import describe_methods, state_verdict, write_paragraph
 from gdiv.geo.sensors import describe_sensors
 from gdiv.jobs.output_folder import Replaced, check_outputs
 from gdiv.jobs.solving import save_product
 from gdiv.maps.field import Field
-from gdiv.maps.uncertainty import format_value
+from gdiv.maps.uncertainty import TEST_AREA, format_value, stands_out
 
 TEXT = "Glacier d'Été </script><i>A & B</i> $name $\\x$"
 
@@ -67,7 +68,7 @@ def test_the_map_answers_clicks_without_a_network(folder, browser, width):
     opening = page.inner_text("#point").partition("2021\t")[0]  # the mean of all years
     assert "±" in opening and "filled" not in opening
     values = click(page, 505, 155)
-    for text in ("55.0 ± 2.0", "66.0 ± 1.0", "-11.0 ± 0.5", "filled by interpolation"):
+    for text in ("55.0 ± 2.0", "66.0 ± 2.0", "-11.0 ± 0.5", "filled by interpolation"):
         assert text in values
     north, east = pyproj.Transformer.from_crs(32632, 4326).transform(*np.add(CENTRE, (505, 155)))
     stated = [float(part.split("°")[0]) for part in page.inner_text("#point h3").split(",")]
@@ -85,7 +86,7 @@ def test_the_map_answers_clicks_without_a_network(folder, browser, width):
     assert len(pictures) == 3
     page.click("button:text-is('Error')")
     assert "2023-08-15" in page.inner_text("#legend"), "the trend has kept the year"
-    assert page.inner_text("#ticks").split() == ["0", "0.5", "1"]
+    assert page.inner_text("#ticks").split() == ["0", "1", "2"], "a year shows its whole error"
     page.click("button:text-is('Mean')")
     assert page.inner_text("#ticks").split() == ["0", "1", "2"]
     page.click("#closer")
@@ -104,7 +105,8 @@ def test_a_click_shows_the_numbers_of_the_series_of_that_point(browser, tmp_path
     noise = np.random.default_rng(0).lognormal(0, 2, (2, 100, 200)).astype("f4")
     stack = with_years(make_flow(lambda x, y: 10 * noise))
     for number, year in enumerate((2021, 2022, 2023)):
-        stack[f"v_error_{year}"] *= np.roll(noise[0], number + 1)
+        for name in ("v_error", "v_change_error"):
+            stack[f"{name}_{year}"] *= np.roll(noise[0], number + 1)
     page = browser.new_page(viewport={"width": 1200, "height": 1200})
     page.goto(stack.gdiv.to_report(tmp_path / "report.html").as_uri())
     places = [(east, 155 - east // 100 * 10) for east in range(-895, 900, 200)]
@@ -227,11 +229,52 @@ def test_real_sentinel_scenes_are_credited_once():
     assert notice not in describe_methods(Contents(stack.assign_attrs(synthetic="true"), Context()))
 
 
-def test_the_verdict_states_the_change_that_the_surveys_show():
-    rows = {"name": list("AABBCCD"), "year": [2023, 2021] * 3 + [2021], "status": "compared"}
-    stakes = pd.DataFrame(rows | {"measured": [8, 10, 17, 20, 31, 30, 5]})
+def test_the_verdict_compares_map_and_field_at_the_same_surveys():
+    rows = [
+        ("A", 2021, 20, 20, "compared"),
+        ("A", 2023, 16, 18, "compared"),
+        ("B", 2021, 30, 31, "compared"),
+        ("B", 2023, 26, 29, "compared"),
+        ("C", 2021, 60, 10, "flagged"),
+        ("C", 2023, 8, 10, "compared"),
+    ]
+    stakes = pd.DataFrame(rows, columns=["name", "year", "measured", "estimated", "status"])
+    stakes = stakes.assign(difference=stakes.estimated - stakes.measured, error=1.0)
     text = state_verdict(Contents(make_stack(), Context(stakes=stakes)))
-    assert re.search(r"slower .* 2 of 3 resurveyed stakes.* -2\.0", text)
+    assert re.search(r"5 field surveys .* 8 % too fast.* flagged at 1 survey.* 26 % too slow", text)
+    assert re.search(r"2 stakes .* -2\.00 m/yr per year in the field, and -1\.00 in the map", text)
+    assert "<img" in text
+
+
+def test_the_maps_of_a_report_show_the_stakes_that_lie_on_them():
+    places = {"x": [CENTRE[0] + 100, CENTRE[0] + 5e4], "y": CENTRE[1], "speed": 50.0}
+    channel = make_channel()
+    stakes = pd.DataFrame(places | {"name": ["near", "far"], "crs": channel.rio.crs.to_epsg()})
+    with pytest.warns(UserWarning, match="outside the map"):
+        contents = Contents(channel, Context(stakes=gdiv.compare_with_stakes(channel, stakes)))
+    assert contents.stakes.index.tolist() == ["near"]
+    ((column, row),) = collect_map(contents.field, stakes=contents.stakes)["stakes"]
+    assert contents.field.to_map(row - 0.5, column - 0.5) == pytest.approx(
+        [CENTRE[0] + 100, CENTRE[1]], abs=1
+    )
+
+
+def test_noise_leaves_few_maps_of_a_trend_with_a_significant_spot():
+    noise = np.random.default_rng(0).normal(size=(400, 100))
+    side = TEST_AREA**0.5
+    assert np.mean([stands_out(each, 1.0, side).any() for each in noise]) < 0.08
+    assert stands_out(noise[0] + 8, 1.0, side).all() and stands_out(np.array([2.1]), 1.0, 1).all()
+
+
+def test_a_centreline_stays_on_the_ice_that_the_scenes_show():
+    channel = make_channel()
+    rows, columns = np.indices(channel.v.shape)
+    beyond = columns < 30 + rows // 2
+    for name in ("v", "vx", "vy"):
+        channel[name].values[beyond] = np.nan
+    channel["flags"].values[beyond] |= 1
+    contents = Contents(channel, Context())
+    assert contents.profile.v.notnull().mean() > 0.97 and contents.line.length.item() > 500
 
 
 def test_a_foreign_map_is_not_credited_to_gdiv():

@@ -9,7 +9,7 @@ from two_layers import make_cube
 
 from gdiv.pixels.textures import fractal_texture
 from gdiv.scenes.own_cube import standardise_cube
-from gdiv.scenes.passes import complete_orbits
+from gdiv.scenes.passes import complete_orbits, date_terrain_change
 
 TRACKS = np.array([0, 0, 0, 1, 1, 0, 1, 1, 1, 0])
 DAYS = pd.to_timedelta(5 * np.array([0, 3, 8, 74, 77, 80, 148, 151, 156, 160]) + 3 * TRACKS, "D")
@@ -100,3 +100,21 @@ def test_a_gap_in_the_cloud_does_not_prove_one_model(monkeypatch):
     layers = {"reflectance": (("time", "y", "x"), images)}
     layers |= {"glacier": (("y", "x"), ROWS < 20), "stable": (("y", "x"), ROWS > 30)}
     assert len(set(standardise_cube(xr.Dataset(layers, axes, {"crs": 32632})).terrain.values)) == 2
+
+
+@pytest.mark.parametrize(
+    ("terrains", "resolution", "longitude", "expected"),
+    [
+        ([-1, -1], 10, 8, "2021-03-30"),
+        ([-1, -1], 10, 87, "2021-08-23"),
+        ([-1, -1], 15, 8, None),  # Landsat
+        ([0, 0], 10, 8, None),
+        ([0, 1], 15, 8, "2022-08-01"),
+    ],
+)
+def test_the_terrain_model_changes_as_stated_or_as_in_the_first_products(
+    terrains, resolution, longitude, expected
+):
+    scenes = pd.DataFrame({"time": pd.to_datetime(["2020-08-01", "2022-08-01"])})
+    scenes = scenes.assign(terrain=terrains, resolution=resolution)
+    assert date_terrain_change(scenes, longitude) == (expected and pd.Timestamp(expected))
