@@ -3,6 +3,7 @@
 The extent of a file says little, since all products of a Sentinel-2 tile have the same one.
 """
 
+import threading
 from datetime import datetime
 
 import geopandas as gpd
@@ -27,6 +28,8 @@ from gdiv.scenes.passes import find_passes
 #: Largest side of the thinned image on which a footprint is traced, pixels.
 SIDE = 256
 BLANK = f"{LEFT_OUT}it has no data on the ice"
+#: rasterio changes the filters of warnings while it traces shapes, which threads would mix up.
+_TRACING = threading.Lock()
 
 
 def read_footprint(row: Row, grid: GeoBox | None = None) -> Geometry:
@@ -43,7 +46,8 @@ def read_footprint(row: Row, grid: GeoBox | None = None) -> Geometry:
                 numbers = file.read(row["number"], **options).filled(0)
         has_data = np.isfinite(hide_voids(numbers, [0, *FILL_VALUES, row["nodata"]]))
         shapes = rasterio.features.shapes(has_data.view(np.uint8), has_data, 4, thinned.affine)
-        parts = [shapely.geometry.shape(shape) for shape, _ in shapes]
+        with _TRACING:
+            parts = [shapely.geometry.shape(shape) for shape, _ in shapes]
     return Geometry(shapely.MultiPolygon(parts), grid_crs(stored))
 
 

@@ -221,7 +221,7 @@ def test_a_prediction_gives_each_layer_its_mode_back():
     assert [layer.training for layer in network.layers] == [True, False, True, True, True]
 
 
-CHANGES = {
+OTHER_SETTINGS = {
     "frozen": lambda network: network.layers[0].requires_grad_(False),
     "momentum": lambda network: setattr(network.layers[1], "momentum", 0.5),
     "mode": lambda network: network.layers[1].eval(),
@@ -238,10 +238,10 @@ def interrupt(network, checkpoint):
             return first
 
 
-@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.parametrize("change", OTHER_SETTINGS)
 def test_a_training_with_changed_layers_does_not_resume(change, tmp_path):
     assert [interrupt(Plain(), tmp_path / "state") for _ in range(2)] == [0, 2]
-    CHANGES[change](network := Plain())
+    OTHER_SETTINGS[change](network := Plain())
     with pytest.warns(UserWarning, match="another run"):
         assert interrupt(network, tmp_path / "state") == 0
 

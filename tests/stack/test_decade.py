@@ -48,7 +48,7 @@ def test_the_slowdown_of_the_rhone_glacier_is_that_of_its_stakes():
 
 
 def test_ice_of_half_a_pixel_a_year_does_not_read_too_fast():
-    tongue = Tongue(speed=0.5, standing=0.3, snow=0, summers=5, scenes=3, life=6)
+    tongue = Tongue(seed=2, speed=0.5, standing=0.3, snow=0, scenes=4, noise=0.7)
     velocity, true = solve(cube := tongue.render()), np.hypot(*tongue.truth(1))
     ice = cube.glacier.values
     assert np.nanmean(velocity.v.values[ice]) / true[ice].mean() == pytest.approx(1, abs=0.2)

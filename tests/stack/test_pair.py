@@ -164,7 +164,6 @@ def test_images_that_cannot_be_registered_are_flagged(right):
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:(every vector has the flag|the seasons hardly share)")
-@pytest.mark.slow
 def test_a_coordinate_states_the_orbits_of_a_pair(pair):
     unknown = pair.assign_attrs(relative_orbits="unknown unknown")
     known = gdiv.velocity_from_pair(unknown.assign_coords(orbit=108))
@@ -172,6 +171,8 @@ def test_a_coordinate_states_the_orbits_of_a_pair(pair):
     assert gdiv.velocity_from_pair(pair.assign_coords(orbit=[108, 65])).relative_orbits == "108 65"
 
 
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:(every vector has the flag|the seasons hardly share)")
 @pytest.mark.parametrize(("orbits", "is_flagged"), [("108 unknown", False), ("108 65", True)])
 def test_two_orbits_are_flagged(pair, orbits, is_flagged):
     velocity = gdiv.velocity_from_pair(pair.assign_attrs(relative_orbits=orbits))
