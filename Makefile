@@ -21,7 +21,7 @@ study: $(ENV)/study.ready  ## run the study on the synthetic valley glacier
 real: $(ENV)/study.ready  ## download the Rhone Glacier with its GPS surveys (36 MB), and run the study
 	$(RUN)/python archive/real.py $(OPTIONS)
 
-data: $(ENV)/study.ready  ## download all real data of the tests and benches (165 MB)
+data: $(ENV)/study.ready  ## download the real data of the tests (180 MB)
 	$(RUN)/python -m gdiv.checks.data_sets
 
 PYTEST = $(ONE_THREAD) $(RUN)/python -m pytest -n 2

@@ -2,7 +2,7 @@
 
 A set is a file or folder with a name such as ``swiss/rhone``. It is taken from the user's own
 folder of data if that has it, and is otherwise made from its originals, in the cache. Run this
-module to fetch some sets, by default all, and to print their paths.
+module to fetch some sets, by default those of the tests, and to print their paths.
 """
 
 import argparse
@@ -23,7 +23,7 @@ from tqdm import tqdm
 from urllib3 import Retry
 
 from gdiv.base.errors import FixableError, redacted
-from gdiv.base.files import cache_folder, expand_home, read_text
+from gdiv.base.files import cache_folder, expand_home, hash_file, read_text
 from gdiv.base.installation import checkout
 from gdiv.base.safe_writing import remove_parts, replacing
 from gdiv.checks.decade_data import GLACIERS, STAKES, write_decade
@@ -67,6 +67,8 @@ NOTE = "NOTE.md"
 
 #: Environment variable that names the user's own folder; by default ``shared`` beside a checkout.
 FOLDER_VARIABLE = "GDIV_DATA"
+#: Place in that folder for originals of the decades, with the paths that they have at the host.
+OWN_ORIGINALS = "decade/mirror"
 #: Raise it when a conversion gives other values, so that caches and published results follow.
 VERSION = "1"
 #: Set of each Swiss glacier. Those in ``more-ice`` are for tests alone.
@@ -131,6 +133,8 @@ def _fetch(original: Original) -> Path:
     import pooch  # its import warns in a notebook without widgets
 
     checksum = _mirrored_checksums().get(original.name, original.sha256)
+    if (own := find_own(f"{OWN_ORIGINALS}/{original.path}")) and hash_file(own) == checksum:
+        return own
     folder = cache_folder("originals") / checksum[:16]  # two originals can have one name
     address = redacted(original.url)
     logger = pooch.get_logger()
@@ -303,7 +307,8 @@ def _cache() -> Path:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("names", nargs="*", default=SETS, metavar="SET", help=", ".join(SETS))
+    tested = [name for name in SETS if name not in DECADES.values() or name == DECADES["rhone"]]
+    parser.add_argument("names", nargs="*", default=tested, metavar="SET", help=", ".join(SETS))
     try:
         for name in parser.parse_args().names:
             print(fetch_set(name))

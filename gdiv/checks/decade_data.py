@@ -172,7 +172,7 @@ def _read_surveys(path: Path, number: str, area: shapely.Geometry) -> pd.DataFra
     rows[numbers] = rows[numbers].apply(pd.to_numeric, errors="coerce").astype(float)
     rows = rows[rows.start >= FIRST_DAY].dropna()
     days = (pd.to_datetime(rows.end) - pd.to_datetime(rows.start)).dt.days.to_numpy()
-    start, (vx, vy) = project_surveys(*rows[["x", "y", "dx", "dy"]].to_numpy().T, days)
+    start, (vx, vy) = project_surveys(rows.x, rows.y, rows.dx, rows.dy, days)
     lon, lat = Transformer.from_crs(LV03, 4326, always_xy=True).transform(rows.x, rows.y)
     rows = rows.assign(lon=lon, lat=lat, vx=vx, vy=vy, speed=np.hypot(vx, vy), crs=CRS)
 

@@ -32,7 +32,8 @@ def provide_sample(folder: Path, stack: bool, real: str | None) -> None:
 
 
 def _download_sample(glacier: str, parent: Path) -> None:
-    from gdiv.checks.data_sets import NOTE, STAKES, write_real_sample  # slow to import
+    from gdiv.checks.data_sets import NOTE, write_real_sample  # slow to import
+    from gdiv.checks.decade_data import STAKES
 
     folder = write_real_sample(glacier.lower(), parent)
     scenes, name = len(list(folder.glob("*.tif"))), _quote(folder)

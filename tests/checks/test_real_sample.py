@@ -236,9 +236,11 @@ def test_the_surveys_are_the_published_ones(mirror, name):
 
 
 @pytest.mark.slow
-def test_a_decade_is_a_stack_with_stable_ground_stakes_and_its_live(serve, tmp_path):
-    serve(need_set("decade/mirror"))
+def test_a_decade_is_a_stack_with_stable_ground_stakes_and_its_live(serve, tmp_path, monkeypatch):
+    host = serve(need_set("decade/mirror"))
+    monkeypatch.setenv("GDIV_DATA", str(tmp_path))
     assert main(["sample", "--real", "corbassiere-decade", str(tmp_path)]) == 0
+    assert len(host.requested) == 17
     cube = gdiv.open_stack(folder := tmp_path / "corbassiere-decade")
     assert cube.time.dt.year.values.tolist() == list(range(2016, 2027)) and cube.stable.any()
     stakes, cells = pd.read_csv(folder / "stakes.csv"), pd.read_csv(folder / "its-live.csv")

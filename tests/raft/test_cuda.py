@@ -197,7 +197,6 @@ def test_more_threads_need_no_more_memory_on_the_gpu(monkeypatch):
         with ThreadPoolExecutor(threads) as pool:
             list(pool.map(matcher, *([each] * 16 for each in images)))
         peaks.append(torch.cuda.max_memory_allocated() - before)
-    print("peaks", peaks)
     assert peaks[1] < 1.5 * peaks[0]
 
 
