@@ -50,7 +50,7 @@ from gdiv.stack.registration import (
 from gdiv.stack.scene_contrast import Brightness, Scenes, prepare_scenes
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import Span, Timeline, find_spans
-from gdiv.stack.solver import Solution, converge, register, stable_cells, start_from
+from gdiv.stack.solver import STEPS, Solution, converge, register, stable_cells, start_from
 from gdiv.stack.variances import suspect_drift
 
 #: Smallest side of a block that can be solved, pixels.
@@ -288,11 +288,12 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     state = start_from(state, found)
 
     # 3. The scenes are then registered well enough to show faint texture. Two scenes have only one
-    # shift, which the rough solution does not improve. The speed already varies in time here,
-    # since the long pairs of ice that has slowed match no steady flow.
+    # shift, which the rough solution does not improve. In a long record, the speed already varies
+    # here, since the long pairs of ice that has slowed match no steady flow.
     reach = plan.reach
     if len(scenes.years) > 2:
-        state = converge(state, early, ROUGH, varies=settings.unsteady)
+        is_long = np.ptp(scenes.years) > STEPS.years_per_step
+        state = converge(state, early, ROUGH, varies=settings.unsteady and bool(is_long))
         report("searching again")
         reach = adapted(plan.reach, stack, state.velocity, limit)
         found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
