@@ -16,7 +16,7 @@ import yaml
 from places import ROOT
 from small_world import locate, write_scene
 from stac_server import StacServer
-from two_layers import make_cube
+from two_layers import DATES, make_cube
 
 import gdiv
 from gdiv.catalog import OWN_CATALOG
@@ -31,7 +31,8 @@ pytestmark = [
     pytest.mark.usefixtures("blank_pictures"),
 ]
 PLACE = "11-00897"
-YEARS = ["--years", "2020", "2022"]
+#: Before the change of the terrain model, which plain file names could not rule out.
+YEARS = ["--years", "2018", "2020"]
 CLOUD = np.s_[30:60, 20:50]
 LAKE = np.s_[:8, 90:]
 #: Rows of ground above and below the stream of `make_cube`, so that its scenes are registered.
@@ -47,7 +48,7 @@ def scenes(tmp_path_factory):
     """Nine scenes with classes; one has a cloud, and a lake lies in the stable ground."""
     root = tmp_path_factory.mktemp("ways")
     (folder := root / "scenes").mkdir()
-    items, cube = [], make_cube(masked=False)
+    items, cube = [], make_cube(dates=DATES - pd.DateOffset(years=2), masked=False)
     for number, image in enumerate(cube.reflectance):
         pixels = np.pad(image.values, [(GROUND, GROUND), (0, 0)], "reflect")
         pixels[:GROUND], pixels[-GROUND:] = (
@@ -155,7 +156,7 @@ def by_papermill(server):
     assert main(["items", "listed"]) == 0
     given = {"glacier": "ice.gpkg", "source": "listed/items.json"}
     given |= {"profile": "smoke", "workspace": "by-papermill"}
-    for number, own in {"01": {"years": "2020 2022"}, "02": {}, "03": {}, "05": {}}.items():
+    for number, own in {"01": {"years": "2018 2020"}, "02": {}, "03": {}, "05": {}}.items():
         (notebook,) = (ROOT / "notebooks").glob(f"{number}_*.ipynb")
         papermill.execute_notebook(notebook, f"{number}.ipynb", given | own, progress_bar=False)
     return solve_study("ice.gpkg", "listed/items.json", "by-papermill")
@@ -226,7 +227,7 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, expected, monkeypatch)
     assert row.mean_speed == pytest.approx(expected[1]["speed"], abs=0.01)
 
     catalog = yaml.safe_load(Path("region/glaciers.yaml").read_text(encoding="utf-8"))
-    catalog["glaciers"]["ice"]["years"] = {"train": [2020, 2021], "validation": [2021, 2022]}
+    catalog["glaciers"]["ice"]["years"] = {"train": [2018, 2019], "validation": [2019, 2020]}
     Path("study.yaml").write_text(yaml.safe_dump(catalog), encoding="utf-8")
     monkeypatch.setenv(OWN_CATALOG, "study.yaml")
     source = f"earth-search@{scenes.url}"
@@ -239,7 +240,7 @@ def test_a_region_and_a_study_agree_with_a_folder(scenes, expected, monkeypatch)
 
 def test_a_glacier_and_a_region_plan_the_same_work(scenes, monkeypatch):
     source = f"earth-search@{scenes.url}"
-    alone = plan_glacier("ice.gpkg", (2020, 2022), source=source).estimate()
+    alone = plan_glacier("ice.gpkg", (2018, 2020), source=source).estimate()
     monkeypatch.delenv(OWN_CATALOG)
     options = ["--min-area", "0.1", "--source", source, "-o", "planned"]
     assert main(["region", "ice.gpkg", *YEARS, *options]) == 0

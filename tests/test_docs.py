@@ -45,6 +45,7 @@ def folder(tmp_path_factory):
 
     speed = np.where(second != first, 30, 0).astype(np.float32)
     write_geotiff(folder / "true_speed.tif", speed, "EPSG:32632", transform)
+    shutil.copy(folder / "true_speed.tif", folder / "speed.tif")
     shutil.copytree(folder / "scenes", folder / "my-scenes")
     shutil.copytree(folder / "scenes", folder / "other-scenes")
 

@@ -138,12 +138,6 @@ def _search_periods(
     return events
 
 
-def _may_be_parallax(displacements: Image) -> bool:
-    """Check that another terrain model could give nearly all of some displacements (cells, 2)."""
-    sizes = np.hypot(*(displacements / EVENTS.parallax).T)
-    return bool(sizes.size and np.quantile(sizes, 0.9) < 1)
-
-
 def _pairs_within(scenes: Scenes, season: int) -> list[Pair]:
     """Choose the pairs of a summer that are a few weeks long."""
     own, years = np.flatnonzero(scenes.seasons == season).tolist(), scenes.years
@@ -209,10 +203,22 @@ class _Search:
         trust = (5 * cells.smooth(measured, AROUND)[:, None]).clip(0, 1)
         extra += (doubted & ~standing)[:, None] * (trust * around + (1 - trust) * summers)
         own, unseen = self._errors(np.hypot(*extra.T), typical_interval(pairs))
-        if is_year and not known.any() and _may_be_parallax(extra[measured] * pairs[0].interval):
+        if is_year and not known.any() and self._may_be_parallax(extra, measured, pairs[0]):
             doubted |= measured
             return Event(0 * extra, doubted * unseen, known, doubted, is_displaced=True)
         return Event(extra, measured * own + doubted * unseen, measured, doubted)
+
+    def _may_be_parallax(self, extra: Image, measured: Mask, year: Pair) -> bool:
+        """Check that another terrain model could give nearly all of an event on flowing ice.
+
+        A slope that usually rests does not thin as a glacier does, so its event is a slip.
+        """
+        if not measured.any():
+            return False
+        spans = find_spans(self._scenes.seasons, False)
+        usual = np.median([np.hypot(*self._state.velocity_in(n)[measured].T) for n in spans])
+        sizes = np.hypot(*(extra[measured] * year.interval / EVENTS.parallax).T)
+        return bool(usual > EVENTS.undirected and np.quantile(sizes, 0.9) < 1)
 
     def _widen(self, extra: Image, known: Mask) -> Image:
         """Continue a velocity beyond the cells in which it is known, along the profile."""

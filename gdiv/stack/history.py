@@ -28,7 +28,7 @@ class Stating:
     #: Score that a period should reach in a place, and the part of it below which it is in doubt.
     expected: float = 3.0
     missed: float = 0.45
-    #: Speed factor above the usual one from which a period is named in a warning.
+    #: Difference from the usual speed factor from which a period is named in a warning.
     surge: float = 0.6
     #: Part of the usual speed by which an event must differ to be named too.
     departs: float = 0.25
@@ -61,7 +61,7 @@ class Period(NamedTuple):
     pairs: Image  # number of those that measure it
     is_seen: bool  # on any of the ice; only such periods enter the mean
     measured: Mask  # by the search for events
-    surging: Mask  # an event, or far faster than the other periods
+    surging: Mask  # an event, or far from the speed of the other periods
     doubted: Mask  # its pairs do not show its motion
 
     def apply(self, velocity: Image) -> Image:
@@ -119,10 +119,11 @@ def trace_history(
         # On fast ice, an event of a pixel or two only corrects the speed factor.
         departure = np.hypot(*(state.velocity * (factor - usual_factor)[:, None] + event.extra).T)
         departs = event.measured & (departure > STATING.departs * usual_factor * speed)
-        is_faster = factor - usual_factor > STATING.surge
+        is_unusual = abs(factor - usual_factor) > STATING.surge
         # Within a summer, the scenes share their terrain model.
         is_clear = (departure * (span[1] - span[0]) > EVENTS.parallax[0]) | (span[0] == span[1])
-        doubted = event.doubted | _is_missed(state, support, span) | is_faster & event.is_displaced
+        is_clear |= usual_factor * speed < EVENTS.undirected  # a slip, since it usually rests
+        doubted = event.doubted | _is_missed(state, support, span) | is_unusual & event.is_displaced
         periods[span] = Period(
             speed_factor=factor,
             extra=event.extra,
@@ -137,7 +138,7 @@ def trace_history(
             pairs=pairs[n],
             is_seen=bool(is_seen[n]),
             measured=event.measured,
-            surging=is_known & (departs | is_faster & is_clear & shown),
+            surging=is_known & (departs | is_unusual & is_clear & shown),
             doubted=doubted & ~event.measured,
         )
 

@@ -101,7 +101,8 @@ def test_distance_against_time_has_each_year_and_its_difference(stack):
 @pytest.mark.parametrize(("factor", "columns"), [(0.01, 40), (300, None)])
 def test_labels_stay_apart_and_within_the_figure(factor, columns):
     stack = with_time_axis(slowing_channel())
-    stack = stack.assign({name: factor * stack[name] for name in ("v", "annual_v", "v_trend")})
+    names = [name for name in stack if name.removeprefix("annual_").startswith("v")]
+    stack = stack.assign({name: factor * stack[name] for name in names})
     profile, part = stack.gdiv.profile(), stack.isel(x=slice(columns))
     for figure in (
         part.gdiv.plot(),

@@ -245,18 +245,28 @@ def test_a_missing_driver_is_named_with_its_package(name, package, tmp_path, mon
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("has_points", [False, True], ids=["no CRS", "control points"])
-def test_advised_commands_are_installed_and_can_be_pasted(has_points, tmp_path):
+def test_the_advised_command_is_installed_and_can_be_pasted(tmp_path):
     file = tmp_path / "it's (raw).tif"
     corners = [(row, column) for row in (0, 96) for column in (0, 96)]
     points = [GroundControlPoint(*each, *GRID.affine @ each[::-1]) for each in corners]
-    place = {"gcps": points, "crs": "EPSG:32632"} if has_points else {"transform": GRID.affine}
+    place = {"gcps": points, "crs": "EPSG:32632"}
     with rasterio.open(file, "w", "GTiff", 96, 96, 1, dtype="uint16", **place) as out:
         out.write(IMAGE, 1)
     with pytest.raises(InputError, match=": rio ") as error:
         gdiv.open_pair(file, file, dates=DATES)
     arguments = shlex.split(str(error.value).partition(": rio ")[2])
     subprocess.run([Path(sys.executable).with_name("rio"), *arguments], cwd=tmp_path, check=True)
-    file = tmp_path / "out.tif" if has_points else file
+    file = tmp_path / "out.tif"
     pair = gdiv.open_pair(file, file, dates=DATES)
     assert np.nanmedian(abs(pair.reference - render(pair.odc.geobox))) < 12
+
+
+def test_the_advised_sidecar_gives_a_file_its_crs(tmp_path):
+    file = tmp_path / "raw.tif"
+    with rasterio.open(file, "w", "GTiff", 96, 96, 1, dtype="uint16", transform=GRID.affine) as out:
+        out.write(IMAGE, 1)
+    with pytest.raises(InputError, match=r"raw\.tif\.aux\.xml") as error:
+        gdiv.open_pair(file, file, dates=DATES)
+    line = str(error.value).partition("with the line ")[2].partition(", where")[0]
+    (tmp_path / "raw.tif.aux.xml").write_text(line.replace("CODE", "32632"))
+    assert gdiv.open_pair(file, file, dates=DATES).odc.geobox == GRID

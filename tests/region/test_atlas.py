@@ -43,7 +43,7 @@ def write_valley(folder):
     )
     images = xr.concat([steady[:, :84], slowing[:, 12:], still], "y")
     images["y"] = 5_089_995 - 10.0 * np.arange(images.sizes["y"])
-    names = images.time.dt.strftime("%Y%m%d.tif").values
+    names = images.time.dt.strftime("%Y%m%d_N0301_B08.tif").values  # with one terrain model
     for name, image in zip(names, images, strict=True):
         (10000 * image).astype("uint16").rio.write_crs(32632).rio.to_raster(scenes / name)
     pd.DataFrame({"file": names, "orbit": images.orbit}).to_csv(scenes / "scenes.csv", index=False)

@@ -33,7 +33,7 @@ def middle_speed(velocity):
     ids=["narrow", "slow", "fast", "landsat"],
 )
 def test_the_motion_is_found_and_its_errors_hold(tongue, tolerance, max_coverage):
-    cube = tongue.render()
+    cube = tongue.render().assign_coords(baseline="05.00")  # one terrain model
     velocity, ice = gdiv.velocity_from_stack(cube), cube.glacier.values
     truth = tongue.truth(velocity.travel_years)[:, ice]
     error = np.array([velocity.vx, velocity.vy])[:, ice] - truth
@@ -65,6 +65,7 @@ def test_a_stack_of_noise_says_first_that_it_has_no_result():
     assert text.startswith("no result: these scenes") and "held-out" not in text
 
 
+@pytest.mark.filterwarnings("ignore:most of the ice seems still")
 def test_slow_ice_in_few_summers_gives_a_note():
     cube = Tongue(speed=0.5, snow=0, standing=0.4, summers=3).render()
     with pytest.warns(UserWarning, match="less than 2.5 pixels .*more years"):

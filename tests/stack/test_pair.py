@@ -120,7 +120,8 @@ def test_a_pair_reaches_64_pixels(pixels, end):
 def test_distant_ground_registers_a_pair():
     stream = abs(ROWS - 60) < 40
     masks = xr.Dataset({"glacier": (("y", "x"), stream), "stable": (("y", "x"), ROWS > 180)})
-    velocity = gdiv.velocity_from_pair(open_moved(2.6 * stream + 1.5, -1.0), masks=masks)
+    pair = open_moved(2.6 * stream + 1.5, -1.0).assign_attrs(baselines="05.00 05.00")
+    velocity = gdiv.velocity_from_pair(pair, masks=masks)
     core = {"x": slice(40, 200), "y": slice(40, 80)}
     assert median_vector(velocity, core) == pytest.approx([26, 0], abs=1)
     assert not velocity["flags"].isel(core).any() and velocity.v_error.isel(core).median() < 3
