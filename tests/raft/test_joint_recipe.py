@@ -220,7 +220,8 @@ def test_ice_beyond_the_reach_repeats_the_labels_and_is_scored_apart(icefall, ne
     assert scores["own_rmse"] == 0 < scores["rmse"]
     assert scores["repeated"] == pytest.approx(repeated[ice].mean())
 
-    slow = np.unravel_index(np.argmin(np.nan_to_num(abs(velocity.v - 40), nan=99)), ice.shape)
+    trusted = velocity.v.where(velocity["flags"] == 0)
+    slow = np.unravel_index(np.nanargmin(abs(trusted.values - 40)), ice.shape)
     rows, columns = np.transpose([fastest, slow])
     points = gpd.points_from_xy(velocity.x[columns], velocity.y[rows], crs=velocity.rio.crs)
     dated = {"start": "2018-08-01", "end": "2019-08-01", "dx": 1.0, "dy": 0.0}
