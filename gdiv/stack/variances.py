@@ -140,7 +140,9 @@ def fixed_variance(state: Solution, measured: Mask) -> Image:
     groups = seasons if np.ptp(seasons) else np.arange(len(years))
     variance += drift_of_seasons(years, groups, stack.settings.parallax / stack.scenes.spacing) ** 2
     if stack.has_new_terrain.any() and not stack.has_new_terrain.all():
-        variance[cells.ice] += (ERRORS.terrain / stack.scenes.spacing / np.ptp(years)) ** 2
+        # Ice that stays in place shows that it was not displaced.
+        imitated = (ERRORS.terrain / stack.scenes.spacing / np.ptp(years)) ** 2
+        variance += (np.minimum(imitated, square) * cells.ice)[:, None]
     return (variance + suspect_drift(state) ** 2).astype(np.float32)
 
 

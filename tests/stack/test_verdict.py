@@ -48,8 +48,7 @@ def test_a_little_confirmed_ice_is_withheld_with_the_rest():
 
 
 def test_still_ice_is_a_result_with_a_limit_of_its_speed(tmp_path):
-    cube = make_cube(0, 0.5, crowded_dates(), masked=False).assign_coords(baseline="05.00")
-    solved = solve_into(tmp_path, cube, {})
+    solved = solve_into(tmp_path, make_cube(0, 0.5, crowded_dates(), masked=False), {})
     summary = json.loads(json.dumps(solved.summary))
     headline = summary["trusted_ice"]
     assert "verdict" not in summary and headline["share"] > 0.9
