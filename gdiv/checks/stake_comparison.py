@@ -351,7 +351,8 @@ def score_stakes(table: pd.DataFrame, with_flagged: bool = False) -> dict[str, f
     """
     table = table.reindex(columns=table.columns.union(["vector_difference", REPEATS_LABEL]))
     is_repeated = table[REPEATS_LABEL].eq(True)
-    rows = table[table.status.isin([COMPARED, FLAGGED][: 1 + with_flagged]) & ~is_repeated]
+    statuses = [COMPARED, FLAGGED] if with_flagged else [COMPARED]
+    rows = table[table.status.isin(statuses) & ~is_repeated]
     lacks_errors = len(rows) and rows.error.isna().all()
     return {
         "compared": len(rows),

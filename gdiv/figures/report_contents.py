@@ -25,7 +25,7 @@ REPORT = "report.html"
 MAP = "map.png"
 #: Pictures that are also written as files.
 PICTURES = (MAP, "speed_in_time.png", "profile_in_time.png", "trend.png")
-STAKES = "stakes.png"
+AGREEMENT = "stakes.png"
 CENTRELINE = "centreline.geojson"
 PROFILE = "profile.csv"
 COMPANIONS = (*PICTURES, CENTRELINE, PROFILE, REPORT)
@@ -108,7 +108,7 @@ class Contents:
         if len(self.stakes):
             draw_stakes(speed_map.axes[0], self.stakes)
         if self.context.stakes is not None and self.context.stakes.estimated.notna().any():
-            figures[STAKES] = plot_agreement(self.context.stakes)
+            figures[AGREEMENT] = plot_agreement(self.context.stakes)
         if is_stack(velocity):
             figures["speed_in_time.png"] = plot_year_means(velocity, self.years)
         if is_stack(velocity) and profile is not None:

@@ -8,7 +8,7 @@ import pandas as pd
 from gdiv.base.errors import counted
 from gdiv.checks.stake_comparison import COMPARED, FLAGGED, resurveyed, score_stakes, state_bias
 from gdiv.figures.markup import Html, as_sentence, join, show_picture, tabulate, tag
-from gdiv.figures.report_contents import STAKES, Contents
+from gdiv.figures.report_contents import AGREEMENT, Contents
 from gdiv.maps.periods import format_period
 from gdiv.maps.uncertainty import format_value
 
@@ -24,33 +24,29 @@ CAPTION = (
 def lead_with_stakes(contents: Contents) -> Html:
     """State and plot how well the map agrees with the surveys; empty if it covers none."""
     table = contents.context.stakes
-    if table is None or STAKES not in contents.pictures:
+    if table is None or AGREEMENT not in contents.pictures:
         return Html()
-    sentences = _state_agreement(table), _state_flagged(table), _state_trends(table)
+    sentences = *_state_agreement(table), _state_trends(table)
     text = " ".join(filter(None, sentences))
-    return join(tag("p", text, id="agreement"), show_picture(contents.pictures[STAKES], CAPTION))
+    return join(tag("p", text, id="agreement"), show_picture(contents.pictures[AGREEMENT], CAPTION))
 
 
-def _state_agreement(table: pd.DataFrame) -> str:
-    scores = score_stakes(table)
-    if not scores["compared"]:
-        return ""
-    return (
-        f"At {counted(int(scores['compared']), 'field survey')} on trusted ice, the speeds differ "
-        f"by {format_value(scores['misfit'])} m/yr on average; {state_bias(scores['speed_bias'])}."
-    )
+def _state_agreement(table: pd.DataFrame) -> list[str]:
+    """State the agreement on trusted ice, and again with the flagged surveys if there are any."""
+    trusted, both = score_stakes(table), score_stakes(table, with_flagged=True)
+    sentences = []
+    if trusted["compared"]:
+        surveys = counted(int(trusted["compared"]), "field survey")
+        sentences.append(f"At {surveys} on trusted ice, {_state_misfit(trusted)}")
+    if (flagged := int((table.status == FLAGGED).sum())) and both["compared"]:
+        sentences.append(f"The map is flagged at {counted(flagged, 'survey')}.")
+        sentences.append(f"If flagged vectors count, {_state_misfit(both)}")
+    return sentences
 
 
-def _state_flagged(table: pd.DataFrame) -> str:
-    if not (count := int((table.status == FLAGGED).sum())):
-        return ""
-    scores = score_stakes(table, with_flagged=True)
-    if not scores["compared"]:
-        return ""
-    return (
-        f"The map is flagged at {counted(count, 'survey')}. If flagged vectors count, the speeds "
-        f"differ by {format_value(scores['misfit'])} m/yr; {state_bias(scores['speed_bias'])}."
-    )
+def _state_misfit(scores: dict[str, float]) -> str:
+    misfit, bias = format_value(scores["misfit"]), state_bias(scores["speed_bias"])
+    return f"the speeds differ by {misfit} m/yr on average; {bias}."
 
 
 def _state_trends(table: pd.DataFrame) -> str:

@@ -92,11 +92,10 @@ def _find_unseen(field: Field) -> Mask:
     return field.ice & ~field.measured & ~(field.read("count") > 0)
 
 
-def _within_scenes(field: Field) -> Mask:
-    """Leave out the ice that lies beyond the scenes; a line may cross a gap within them."""
-    unseen = _find_unseen(field)
+def _beyond_scenes(unseen: Mask) -> Mask:
+    """Select the unseen ice that reaches the edge of the grid; a line may cross other gaps."""
     frame = ~ndimage.binary_erosion(np.ones_like(unseen))
-    return np.asarray(field.ice & ~ndimage.binary_propagation(unseen & frame, mask=unseen))
+    return np.asarray(ndimage.binary_propagation(unseen & frame, mask=unseen))
 
 
 class _Cells:
@@ -104,14 +103,15 @@ class _Cells:
 
     def __init__(self, field: Field) -> None:
         self.field = field
+        unseen = _find_unseen(field)
         # Masking a dataset also removes its outline, which then lies where the vectors end.
-        ice = field.measured if field.ice.all() else _within_scenes(field)
+        ice = field.measured if field.ice.all() else field.ice & ~_beyond_scenes(unseen)
         step = max(int(np.ceil(np.sqrt(ice.sum() / MAX_CELLS))), 1)
         self.size = step * field.spacing
         self.ice = ice[::step, ::step]
         rows, columns = (step * index for index in np.nonzero(self.ice))
         self.points = field.to_map(rows, columns)
-        self.is_unseen = _find_unseen(field)[rows, columns]
+        self.is_unseen = unseen[rows, columns]
         #: Distance to the margin, in cells. Ice that leaves the map has no margin there.
         self.clearance = ndimage.distance_transform_edt(self.ice)[self.ice]
         vectors = np.nan_to_num(field.vectors[:, rows, columns]).T

@@ -276,11 +276,12 @@ def describe_problem(
     dates = pd.DatetimeIndex(cube.time.values)
     spacing = float(cube.attrs["spacing"])
     limit = (max_speed or np.inf) / spacing
-    seasons = name_seasons(dates, find_latitude(cube))
+    longitude, latitude = _find_middle(cube)
+    seasons = name_seasons(dates, latitude)
     infrared = find_band([str(name) for name in cube.band.values], "nir")
     facts = ("time", "orbit", "terrain", "resolution")
     scenes = pd.DataFrame({name: cube[name].values for name in facts})
-    change = date_terrain_change(scenes, _find_middle(cube)[0])
+    change = date_terrain_change(scenes, longitude)
     settings = replace(
         settings or Settings(),
         has_outline=FROM_DATA not in cube.glacier.attrs,

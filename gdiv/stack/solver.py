@@ -434,10 +434,10 @@ def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
     if judges:
         leads = state.speed_factor.leads
-        new = Support(stack, state.registered, judges, start, cells.ice, leads=leads).fitted
-        old = Support(
-            stack, state.registered, judges, state.velocity, cells.ice, leads=leads
-        ).fitted
+        new, old = (
+            Support(stack, state.registered, judges, each, cells.ice, leads=leads).fitted
+            for each in (start, state.velocity)
+        )
         is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better
         start = np.where(is_better[:, None], start, state.velocity)
         start *= ~_is_chance(state, start, np.maximum(new, old))[:, None]
