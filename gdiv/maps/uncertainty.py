@@ -17,7 +17,9 @@ from gdiv.pixels.arrays import Series
 MIN_SPEED = 1e-6
 #: Attribute of a velocity with the correlation length of its errors, metres.
 CORRELATION_LENGTH = "correlation_length"
-#: Fraction of the error variance of a pixel that is common to a whole area of any size. Chosen on
+#: Attribute of a stack with the uncertainty that all its pixels share, m/yr.
+SHARED_ERROR = "shared_error"
+#: Fraction of the remaining variance of a pixel that is common to an area of any size. Chosen on
 #: the twins of Argentière and Tasman.
 COMMON = 0.1
 
@@ -64,21 +66,24 @@ def stated_length(velocity: xr.Dataset) -> float | None:
     return float(length) if length > 0 else median_resolution(velocity)
 
 
-def error_of_mean(sigma: npt.NDArray[np.floating], spacing: float, length: float | None) -> float:
+def error_of_mean(
+    sigma: npt.NDArray[np.floating], spacing: float, length: float | None, shared: float = 0.0
+) -> float:
     """Compute the uncertainty of a mean of pixels with errors `sigma` (m/yr; NaN is ignored).
 
-    There is one independent value per disc of the correlation `length`, in metres like `spacing`.
-    Without a length, all pixels share their error, which is the largest that a mean can have.
+    The part `shared` stays whole. The rest has one independent value per disc of the correlation
+    `length`, in metres like `spacing`. Without a length, all pixels share their whole error, which
+    is the largest that a mean can have.
     """
     finite = sigma[np.isfinite(sigma)]
     if not finite.size:
         return np.nan
-    shared = float(finite.mean(dtype=float))
+    largest = float(finite.mean(dtype=float))
     if not length:
-        return shared
+        return largest
     independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
-    variance = float(np.mean(finite**2)) * (COMMON + (1 - COMMON) / independent)
-    return min(float(np.sqrt(variance)), shared)
+    local = max(float(np.mean(finite**2)) - shared**2, 0)
+    return min(math.sqrt(shared**2 + local * (COMMON + (1 - COMMON) / independent)), largest)
 
 
 def stands_out(values: Any, errors: Any, side: float) -> Any:

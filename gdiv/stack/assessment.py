@@ -2,8 +2,8 @@
 
 A motion counts only if scenes that were held out confirm it (`cross_validate`). A pattern that
 lasts in place is still ice only if the scenes would have shown a motion (`measure_stillness`): they
-are many, span years, and show bare ice beside stable ground. `assess` joins both with the errors of
-`variances.py`.
+are many, span years, and show bare ice beside stable ground. `assess` joins both with the test of
+`ambiguity.py`, and with the uncertainty of `variances.py`.
 """
 
 from dataclasses import dataclass, replace
@@ -17,6 +17,13 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, ICE, WINDOW
 from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.pixels.equations import Equations
+from gdiv.stack.ambiguity import (
+    Texture,
+    bridged_variance,
+    find_ambiguous,
+    icefall_variance,
+    rival_variance,
+)
 from gdiv.stack.covers import is_snowy
 from gdiv.stack.false_motion import find_counterflow, find_slow_edges
 from gdiv.stack.fitting import CHECK_WINDOW, SUPPORT, WINDOW_AREA, Support, correlate_in_place
@@ -28,15 +35,15 @@ from gdiv.stack.seasons import ENOUGH_SEASONS, Span
 from gdiv.stack.solver import Solution, System
 from gdiv.stack.two_layers import STILL_X
 from gdiv.stack.variances import (
-    Texture,
+    add_terms,
     drift_error,
     find_resolution,
-    fixed_variance,
-    held_back_variance,
-    lost_texture_variance,
+    layer_variance,
+    margin_variance,
     may_be_misplaced,
-    rival_variance,
-    variance_parts,
+    shared_variance,
+    unmeasured_variance,
+    variance_terms,
 )
 
 
@@ -249,6 +256,8 @@ class Assessment(NamedTuple):
     """Properties of each cell; velocities are in pixels per year."""
 
     sigma: Image  # (cells, 2)
+    terms: Image  # `variance_terms`, from which their factors can be fitted
+    shared: float  # the part of the error that all ice shares
     pairs: Image  # number of those with data
     filled: Mask  # the vector comes from the prior
     stationary: Mask  # the ice is still, or moves under a stationary pattern
@@ -268,8 +277,8 @@ class Measures(NamedTuple):
     """The part of an assessment that needs no held-out scenes."""
 
     support: Support
-    variance: Image  # (cells, 2); (pixels per year)^2
-    rivals: Image  # the same of other motions that fit as well
+    terms: Image  # `variance_terms`
+    others: Image  # (cells, 2); variance of other motions that fit as well
     counts: dict[Span, Image]  # pairs between every two seasons, in each cell
     resolution: Image
     interval: Image
@@ -278,20 +287,14 @@ class Measures(NamedTuple):
 
 def measure_solution(state: Solution) -> Measures:
     """Fit all pairs once more, to find how firmly they hold the solution."""
-    stack = state.stack
     rivals = rival_variance(state)  # before the equations take their memory
-    system, gradients, counts, scores, texture = _gather(state)
-    support = state.support(stack.pairs, scores)
-    longest = max(pair.lag for pair in stack.pairs)
-    long_pairs = [pair for pair in stack.pairs if pair.lag == longest]
-    staying = correlate_in_place(stack.cells, state.registered, long_pairs)
-    parts = variance_parts(state, system, gradients, support)
-    lost = lost_texture_variance(state, texture)
+    system, counts, scores, texture = _gather(state)
+    support = state.support(state.stack.pairs, scores)
     information = np.array([lag.information for lag in system.lags])
     return Measures(
         support=support,
-        variance=parts.sum(1) + lost + held_back_variance(state, staying),
-        rivals=rivals,
+        terms=variance_terms(state, system),
+        others=rivals + icefall_variance(state, texture) + bridged_variance(state, support),
         counts=counts,
         resolution=find_resolution(state, system),
         interval=system.interval,
@@ -314,10 +317,13 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     staying = correlate_in_place(cells, state.registered, stack.main)
     stationary = is_slow & (staying > STAYING.lasts)
 
-    # 2. It is measured if the scenes confirm its motion, and that motion is a flow of ice.
+    # 2. It is measured if the scenes confirm its motion and no other, and that motion is ice flow.
+    variance = add_terms(measures.terms) + margin_variance(state)
+    variance += layer_variance(state, interval)
     measured = _is_supported(state, support, check) & ~is_slow
-    counterflow = find_counterflow(cells, state.velocity, stack.interval)
-    measured &= ~counterflow.flagged & ~find_slow_edges(given, state)
+    is_ambiguous = measured & find_ambiguous(state.velocity, variance, measures.others)
+    measured &= ~is_ambiguous & ~find_slow_edges(given, state)
+    measured &= ~find_counterflow(cells, state.velocity, stack.interval)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
 
     # 3. Scenes that would show a motion bound that of the still ice, also beside some that moves.
@@ -325,12 +331,13 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     is_still = is_bounded and measured[cells.ice].mean() < USABLE
 
     # 4. The ice that is neither measured nor bounded may move like the rest.
-    variance = measures.variance + creep + measures.rivals * measured[:, None]
-    variance += fixed_variance(state, measured | (stationary & is_bounded))
-    variance = np.maximum(variance, (counterflow.error / 2) ** 2)  # two sigma cover it
-    variance = np.maximum(variance, state.misplaced**2)  # misplaced seasons are a rival too
+    unmeasured = unmeasured_variance(state, measured | (stationary & is_bounded))
+    shared = shared_variance(state)
+    variance += creep + measures.others * is_ambiguous[:, None] + (unmeasured + shared)[:, None]
     return Assessment(
-        sigma=np.sqrt(variance),
+        sigma=np.sqrt(variance).clip(state.misplaced),
+        terms=measures.terms,
+        shared=max(float(np.sqrt(shared[cells.ice].mean())), state.misplaced),
         pairs=count,
         filled=filled,
         stationary=stationary,
@@ -351,14 +358,10 @@ def _is_supported(state: Solution, support: Support, check: Check) -> Mask:
     return supported & check.passed
 
 
-def _gather(
-    state: Solution,
-) -> tuple[System, Image, dict[Span, Image], dict[Pair, Image], Texture]:
-    """Fit all pairs; add their equations by lag class and scene, count them, and score the ice."""
+def _gather(state: Solution) -> tuple[System, dict[Span, Image], dict[Pair, Image], Texture]:
+    """Fit all pairs; add their equations by lag class, count them, and score the ice."""
     stack, cells = state.stack, state.stack.cells
-    nothing = Equations.zeros((cells.count,))
-    lags = [nothing] * len(LAG_CLASSES)
-    by_scene = [nothing] * len(stack.scenes.years)
+    lags = [Equations.zeros((cells.count,))] * len(LAG_CLASSES)
     strongest = state.weights.max(0)
     counts: dict[Span, Image] = {}
     scores, on_ice = {}, cells.patches[:, 0] == ICE
@@ -368,11 +371,7 @@ def _gather(
             overlap += fit.overlap
         scores[pair] = fit.score * on_ice
         weight, span = state.weights[pair.lag], stack.span_of(pair)
-        own = fit.moving.chain(pair.interval)
-        lags[pair.lag] += own
-        weighted = own.weighted(weight)
-        for scene in pair[:2]:
-            by_scene[scene] += weighted
+        lags[pair.lag] += fit.moving.chain(pair.interval)
         # Texture that lasts for several years has lasted for each of them.
         lasting = state.weights[pair.lag :].max(0) if pair.lag == ANNUAL else weight
         counted = fit.seen & (lasting >= FLAGGING.counts * strongest)
@@ -383,5 +382,4 @@ def _gather(
         counts[span] = counts.get(span, 0) + fit.seen.astype(np.float32)
     texture = Texture(overlap, sum(lags[1:ANNUAL], lags[0]))
     lags = [state.weigh(each, lag) for lag, each in enumerate(lags)]
-    gradients = np.array([state.along_margin(each).right for each in by_scene])
-    return System(state, lags), gradients, counts, scores, texture
+    return System(state, lags), counts, scores, texture

@@ -37,6 +37,7 @@ class _Digest(NamedTuple):
     speeds: Image  # pixels of the cube per year; zero where they are in doubt
     intervals: Image
     lags: Series
+    shared_error: float  # pixels of the cube per year
 
 
 class Periods:
@@ -67,6 +68,8 @@ class Periods:
         #: Part of the information that each lag class gives.
         self.lags = np.mean([each.lags for each in digests], 0)
         errors, weights, speeds = zip(*map(self._summarise, blocks), strict=True)
+        #: Error that all ice shares, pixels per year.
+        self.shared_error = np.average([each.shared_error for each in digests], weights=weights)
         # Blocks share the scenes, so their errors do not cancel.
         *periods, cycle = np.average(errors, 0, weights)
         self.errors = Errors(np.array(periods), cycle)
@@ -89,12 +92,12 @@ class Periods:
     def mean_error(self, block: Block) -> Image:
         """Estimate the error of `mean_velocity`."""
         events = self._average(block, lambda period: period.extra_error * period.doubted)
-        return np.hypot(self._shared_error(block), events[:, None])
+        return np.hypot(self._error_of_all_periods(block), events[:, None])
 
     def period_error(self, span: Span, block: Block) -> Image:
         """Estimate the whole error of the velocity of one period."""
         period = self.history(block).periods[span]
-        shared = self._shared_error(block) * np.sqrt(period.speed_factor.clip(0.5))[:, None]
+        shared = self._error_of_all_periods(block) * np.sqrt(period.speed_factor.clip(0.5))[:, None]
         usual = np.hypot(shared, period.error[:, None] * block.velocity)
         # Ice that is seen to move keeps its direction.
         direction = block.velocity / (np.hypot(*block.velocity.T)[:, None] + 1e-9)
@@ -119,7 +122,7 @@ class Periods:
         ]
         return np.average([values(each) for each in periods.values()], 0, lengths)
 
-    def _shared_error(self, block: Block) -> Image:
+    def _error_of_all_periods(self, block: Block) -> Image:
         """Add the error of pairs that measure summers instead of years, or the reverse."""
         short = block.assessment.lags[:ANNUAL].sum(0)
         # The few pairs that set the summers apart from the years may match by chance.
@@ -168,4 +171,5 @@ def _digest(block: Block, step: int) -> _Digest:
         speeds=block.findings.factor * np.hypot(*block.velocity[sample].T) * _moves(block)[sample],
         intervals=block.assessment.interval[sample],
         lags=block.assessment.lags[:, ice].mean(1),
+        shared_error=block.findings.factor * block.assessment.shared,
     )

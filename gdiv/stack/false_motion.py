@@ -8,7 +8,6 @@
 """
 
 from dataclasses import dataclass
-from typing import NamedTuple
 
 import numpy as np
 from scipy import ndimage
@@ -37,15 +36,8 @@ MIXED = 0.2
 MELT = 1.5
 
 
-class Counterflow(NamedTuple):
-    """Motion that does not follow the main flow to its end."""
-
-    flagged: Mask
-    error: Image  # (cells, 2); pixels per year
-
-
-def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Counterflow:
-    """Compare the motion near the end of each path with the main flow that arrives there."""
+def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Mask:
+    """Find the motion near the end of a path that opposes the main flow which arrives there."""
     # 1. Follow each path until it comes near an end.
     ice = cells.ice
     speed = np.hypot(*velocity.T)
@@ -71,10 +63,7 @@ def find_counterflow(cells: Cells, velocity: Image, interval: float) -> Counterf
     flagged = cells.smooth(may_be_melt & (cosine < CROSSING), WINDOW) > MIXED
     is_astray = (heading[ice] * main[arrivals]).sum(1) < CROSSING
     flagged[ice] |= is_astray & (cosine < OPPOSED)[arrivals]
-
-    # 4. At a smaller angle, the motion across the flow still counts as an error.
-    across = np.abs(velocity - (speed * cosine)[:, None] * main)
-    return Counterflow(flagged, cells.smooth(may_be_melt, WINDOW)[:, None] * across)
+    return flagged
 
 
 def _next_cells(cells: Cells, heading: Image) -> Numbers:

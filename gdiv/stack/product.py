@@ -25,6 +25,7 @@ from gdiv.maps.areas import NOISE_AREA, SQUARE_METRES_PER_KM2
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
 from gdiv.maps.stores import CF_ATTRIBUTES, is_own_store
 from gdiv.maps.tiled import StoredMap, Tile, list_tiles, write_tiles
+from gdiv.maps.uncertainty import SHARED_ERROR
 from gdiv.maps.years import list_years
 from gdiv.pixels.arrays import Window, meet, whole_of
 from gdiv.pixels.contrast import describe_weights
@@ -346,6 +347,7 @@ def _describe(
         "held_out_score": round(float(np.mean([each.confirmation for each in findings])), 1),
         "solved_pixel": pixel,
         NOISE_AREA: float(NOISE_PIXELS * pixel**2 / SQUARE_METRES_PER_KM2),
+        SHARED_ERROR: float(problem.spacing * periods.shared_error),
         "bands": describe_weights(cube.band.values, np.mean([each.bands for each in findings], 0)),
         "max_speed": float(max_speed or round(searched)),
         "travel_years": periods.travel,

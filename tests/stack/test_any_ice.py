@@ -89,7 +89,7 @@ def test_a_neighbouring_glacier_is_not_used_as_stable_ground():
     assert float(velocity.vx[32:44, 30:-30].mean()) == pytest.approx(40, abs=3)
 
 
-def test_ice_without_texture_between_measured_ice_may_be_three_times_as_fast():
+def test_ice_without_texture_between_measured_ice_is_flagged_and_may_be_three_times_as_fast():
     cube = Tongue(snow=0, angle=0, noise=0.5).render()
     images, fall = cube.reflectance.values, cube.glacier.values.copy()
     fall[:, :72] = fall[:, 104:] = False
@@ -98,6 +98,8 @@ def test_ice_without_texture_between_measured_ice_may_be_three_times_as_fast():
     velocity = gdiv.velocity_from_stack(cube)
     relative = (velocity.v_error / velocity.v)[56:72].median("y")
     assert relative[76:100].min() > 0.6
+    is_trusted = gdiv.is_trusted(velocity["flags"])[56:72]
+    assert not is_trusted[:, 76:100].any() and is_trusted[:, 16:48].all()
     assert relative[16:48].max() < 0.05, "the ice around it keeps its small errors"
 
 

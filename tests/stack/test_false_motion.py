@@ -131,10 +131,10 @@ def test_only_a_snout_that_runs_against_the_glacier_is_counterflow():
     column = cells.places[:, 1]
     east = np.tile([1.0, 0], (cells.count, 1))
     snout = np.where(column > 55, -1, 1)[:, None]
-    assert not find_counterflow(cells, 5 * east, 1.0).flagged.any()
-    assert not find_counterflow(cells, -5 * snout * east, 1.0).flagged.any(), "a divide"
+    assert not find_counterflow(cells, 5 * east, 1.0).any()
+    assert not find_counterflow(cells, -5 * snout * east, 1.0).any(), "a divide"
     found = find_counterflow(cells, 5 * snout * east, 1.0)
-    np.testing.assert_array_equal(found.flagged, column > 55)
+    np.testing.assert_array_equal(found, column > 55)
 
 
 @pytest.mark.parametrize(("speed", "is_flagged"), [(1, True), (4, False)], ids=["cliffs", "lobe"])
@@ -144,8 +144,7 @@ def test_slow_motion_across_the_end_of_a_tongue_is_flagged(speed, is_flagged):
     column = cells.places[:, 1]
     velocity = speed * np.where(column[:, None] > 66, [0.2, 1], [1.0, 0])
     found = find_counterflow(cells, velocity, 1.0)
-    assert found.flagged[column > 68].all() == is_flagged and not found.flagged[column < 60].any()
-    assert (found.error[column > 68, 1].min() > 0.5) == is_flagged
+    assert found[column > 68].all() == is_flagged and not found[column < 60].any()
 
 
 @pytest.mark.parametrize("is_undecided", [True, False], ids=["no texture", "slow island"])

@@ -8,7 +8,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.maps.flags import is_trusted
-from gdiv.stack.variances import noise_of, rival_errors
+from gdiv.stack.ambiguity import noise_of, rival_errors
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -48,6 +48,18 @@ def test_a_ridge_through_zero_is_not_rejected_by_its_own_reverse():
 
 def test_a_pattern_that_fits_the_reverse_as_well_is_no_rival():
     assert errors_of(peak(4, 0) + peak(0, 6) + peak(0, -6)) == pytest.approx([0, 0])
+
+
+def test_the_wide_peak_of_short_pairs_makes_no_rival():
+    main, short = (np.tile(each, (49, 1, 1)) for each in (peak(4, 0), 2 * peak(4, 6)))
+    flow = np.stack([np.full((14, 14), 4.0), np.zeros((14, 14))])
+    errors = rival_errors(main, short, STEPS, np.ones((7, 7), bool), flow, np.ones((14, 14)))
+    assert not errors.any()
+
+
+def test_an_oblong_peak_is_no_ridge():
+    oblong = 10 * np.exp(-(((STEPS - 4) / 4) ** 2) - STEPS[:, None] ** 2)
+    assert errors_of(oblong) == pytest.approx([0, 0])
 
 
 def test_the_neighbours_reject_the_rival_of_one_patch():
@@ -95,11 +107,12 @@ def judge(velocity, speed):
 
 @pytest.mark.slow
 @pytest.mark.push
-def test_the_error_covers_the_motion_along_streaks():
+def test_motion_along_streaks_is_flagged_and_has_no_mean():
     across, angle = texture(1), np.radians(25)
     cube = render(lambda y, x, _: across(y * np.cos(angle) + x * np.sin(angle), 0 * x), 45)
-    trusted, silent = judge(gdiv.velocity_from_stack(cube), 45)
-    assert trusted > 0.5 and silent < 0.02
+    velocity = gdiv.velocity_from_stack(cube)
+    assert judge(velocity, 45) == (0, 0) and "do not use" in velocity.attrs["verdict"]
+    assert (abs(velocity.vx - 45) < 3 * velocity.vx_error).values[INNER].all()
 
 
 @pytest.mark.slow
@@ -115,8 +128,14 @@ def test_ordinary_texture_keeps_a_small_error():
 def test_without_ground_the_error_covers_misplaced_seasons():
     surface = texture(1)
     cube = render(lambda y, x, _: surface(y, x), 30, summers=2, misplaced=1.4)
-    trusted, silent = judge(gdiv.velocity_from_stack(cube), 30)
+    velocity = gdiv.velocity_from_stack(cube)
+    trusted, silent = judge(velocity, 30)
     assert trusted > 0.9 and silent < 0.02
+    # All pixels share that error, so their mean keeps it, also in a single year.
+    for each in (velocity, gdiv.annual_velocity(velocity)):
+        mean = each.gdiv.area_means().iloc[0]
+        assert mean.vy_error >= velocity.attrs["shared_error"] > 5
+        assert 10 < abs(mean.vy) < 2.5 * mean.vy_error
 
 
 @pytest.mark.slow
