@@ -27,27 +27,27 @@ from gdiv.stack.reach import REACH
 from gdiv.stack.search import Searcher
 from gdiv.stack.solver import Solution
 
-#: Part of the speed from which the error of another motion is flagged.
-GROSS = 0.3
+#: Part of the speed from which the error of a rival is flagged: it then lies as far from the
+#: vector as that is long.
+GROSS = 0.5
 
 
-def find_ambiguous(velocity: Image, variance: Image, others: Image) -> Mask:
-    """Find the cells in which the variance of `others` far exceeds that of the solution."""
-    speed, error, other = (np.sqrt(each.sum(1)) for each in (velocity**2, variance, others))
-    return other > np.maximum(GROSS * speed, SIGNIFICANT * error)
+def has_distant_rival(velocity: Image, variance: Image, rivals: Image) -> Mask:
+    """Find the cells whose `rival_variance` is large for both their speed and their variance."""
+    speed, error, rival = (np.sqrt(each.sum(1)) for each in (velocity**2, variance, rivals))
+    return rival > np.maximum(GROSS * speed, error)
 
 
 @dataclass(frozen=True)
 class Rivals:
-    """What counts as a rival; chosen on synthetic streaks, and to flag little real ice."""
+    """What counts as a rival: as much as possible while little of the Rhone Glacier is flagged."""
 
     apart: float = 1.2  # pixels; nearer candidates belong to the peak of the solution
-    far: float = 2.5  # pixels from which they can be rivals; real peaks are often oblong
-    lower: float = 0.2  # part of that peak by which a rival may be lower
+    lower: float = 0.3  # part of that peak by which a rival may be lower
     chance: float = 3.5  # standard score by which it must exceed its reverse
     error: float = 0.5  # per root mean square distance of the rivals, so that two sigma reach them
     edge: float = 0.9  # part of the reach beyond which the peak of the solution is cut off
-    around: int = 7  # side of the square of patches that must share a rival; the prior bridges less
+    around: int = 5  # side of the square of patches that must share a rival; the prior bridges less
     faster: float = 1.2  # reach of the candidates over the fastest motion
     beyond: float = 4.0  # pixels that are added to it
     candidates: tuple[int, int] = (12, 24)  # fewest and most on either side; else 0.5 pixels apart
@@ -93,8 +93,7 @@ def rival_errors(
     shear = in_patches((flow**2).sum(0)) - right**2 - down**2
     steps = steps.astype(np.float32)
     squares = (steps - right) ** 2, (steps[:, None] - down) ** 2
-    distance = squares[0] + squares[1] - shear
-    is_own = distance <= RIVALS.apart**2
+    is_own = squares[0] + squares[1] <= RIVALS.apart**2 + shear
 
     # 2. Weigh each candidate by how far it exceeds both that peak and chance.
     scores = main + short
@@ -104,10 +103,9 @@ def rival_errors(
     weights = (scores - np.maximum(own - RIVALS.lower * peak, by_chance)).clip(0)
     # The peak of short pairs is wide, so they may reject a rival but cannot make one.
     weights *= main > np.maximum((1 - RIVALS.lower) * peak, RIVALS.chance)
-    weights *= distance > RIVALS.far**2
     weights /= weights.sum((1, 2), keepdims=True) + RIVALS.chance
     is_judged = np.maximum(abs(right), abs(down)) < RIVALS.edge * steps[-1]
-    weights *= is_judged
+    weights *= ~is_own & is_judged
 
     # 3. Measure their distance along each axis. The neighbours reject a rival of a few patches.
     distances = np.stack([(weights * each).sum((1, 2)) for each in squares], 1) ** 0.5

@@ -20,7 +20,7 @@ from gdiv.pixels.equations import Equations
 from gdiv.stack.ambiguity import (
     Texture,
     bridged_variance,
-    find_ambiguous,
+    has_distant_rival,
     icefall_variance,
     rival_variance,
 )
@@ -278,7 +278,8 @@ class Measures(NamedTuple):
 
     support: Support
     terms: Image  # `variance_terms`
-    others: Image  # (cells, 2); variance of other motions that fit as well
+    rivals: Image  # (cells, 2); variance of other motions that fit as well
+    lost: Image  # the same where the texture is lost; zero elsewhere
     counts: dict[Span, Image]  # pairs between every two seasons, in each cell
     resolution: Image
     interval: Image
@@ -293,8 +294,9 @@ def measure_solution(state: Solution) -> Measures:
     information = np.array([lag.information for lag in system.lags])
     return Measures(
         support=support,
-        terms=variance_terms(state, system),
-        others=rivals + icefall_variance(state, texture) + bridged_variance(state, support),
+        terms=variance_terms(state, system, rivals),
+        rivals=rivals,
+        lost=icefall_variance(state, texture) + bridged_variance(state, support),
         counts=counts,
         resolution=find_resolution(state, system),
         interval=system.interval,
@@ -321,7 +323,8 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     variance = add_terms(measures.terms) + margin_variance(state)
     variance += layer_variance(state, interval)
     measured = _is_supported(state, support, check) & ~is_slow
-    is_ambiguous = measured & find_ambiguous(state.velocity, variance, measures.others)
+    has_rival = has_distant_rival(state.velocity, variance, measures.rivals)
+    is_ambiguous = measured & (has_rival | measures.lost.any(1))
     measured &= ~is_ambiguous & ~find_slow_edges(given, state)
     measured &= ~find_counterflow(cells, state.velocity, stack.interval)
     filled = (cells.ice & ~stationary & ~measured) | (count == 0)
@@ -330,10 +333,11 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     is_bounded, slips, creep = measure_stillness(given, state, stationary)
     is_still = is_bounded and measured[cells.ice].mean() < USABLE
 
-    # 4. The ice that is neither measured nor bounded may move like the rest.
-    unmeasured = unmeasured_variance(state, measured | (stationary & is_bounded))
+    # 4. Ambiguous ice may have another motion that fits. Ice without any may move like the rest.
+    unmeasured = unmeasured_variance(state, measured | is_ambiguous | (stationary & is_bounded))
     shared = shared_variance(state)
-    variance += creep + measures.others * is_ambiguous[:, None] + (unmeasured + shared)[:, None]
+    variance += (measures.rivals + measures.lost) * is_ambiguous[:, None]
+    variance += creep + (unmeasured + shared)[:, None]
     return Assessment(
         sigma=np.sqrt(variance).clip(state.misplaced),
         terms=measures.terms,

@@ -21,9 +21,10 @@ from gdiv.stack.solver import Solution, System
 #: Factor of each term, as a standard deviation. ``bench/fit_errors.py`` fits them to the
 #: differences between disjoint sets of real scenes, to GPS, and to synthetic glaciers.
 FACTORS = {
-    "texture": 5.6,  # what the images leave to the prior; it is large where the texture is faint
-    "misfit": 1.2,  # the step that the images ask for, and that the prior overrules
+    "texture": 4.9,  # what the images leave to the prior; it is large where the texture is faint
+    "misfit": 1.1,  # the step that the images ask for, and that the prior overrules
     "shear": 1.5,  # the change of the velocity per pixel, which no window can follow
+    "streaks": 0.59,  # the length of an oblong peak of the correlation, up to a pixel
 }
 
 
@@ -58,10 +59,14 @@ class Scales:
 ERRORS = Scales()
 
 
-def variance_terms(state: Solution, system: System) -> Image:
-    """Compute the terms (`FACTORS`, cells, 2) without their factors, (pixels per year)^2."""
+def variance_terms(state: Solution, system: System, rivals: Image) -> Image:
+    """Compute the terms (`FACTORS`, cells, 2) without their factors, (pixels per year)^2.
+
+    `rivals` is the `rival_variance`; beyond a pixel, it decides a flag instead.
+    """
     cells = state.stack.cells
-    terms = {"shear": _squared_shear(state)}
+    streaks = np.minimum(rivals, system.interval[:, None] ** -2)
+    terms = {"shear": _squared_shear(state), "streaks": streaks}
     # These two are noisy, and their direction predicts nothing. Scenes that ask for a weak prior,
     # as most real ones do, have a rougher flow or errors that they share.
     roughness = state.stiffness**-0.5
@@ -72,7 +77,7 @@ def variance_terms(state: Solution, system: System) -> Image:
 
 def add_terms(terms: Image) -> Image:
     """Add the `variance_terms` with their factors."""
-    return np.tensordot(np.float32(list(FACTORS.values())) ** 2, terms, 1)
+    return np.tensordot(np.square(list(FACTORS.values()), dtype=np.float32), terms, 1)
 
 
 def _left_to_prior(system: System) -> Image:
@@ -143,7 +148,7 @@ def shared_variance(state: Solution) -> Image:
 
 
 def unmeasured_variance(state: Solution, measured: Mask) -> Image:
-    """Compute the variance (cells,) of ice that is not `measured`.
+    """Compute the variance (cells,) of ice whose motion is not `measured`.
 
     It may move like the rest, and its own estimate may be all noise.
     """

@@ -8,7 +8,7 @@ from scipy import ndimage
 
 import gdiv
 from gdiv.maps.flags import is_trusted
-from gdiv.stack.ambiguity import noise_of, rival_errors
+from gdiv.stack.ambiguity import has_distant_rival, noise_of, rival_errors
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -57,9 +57,12 @@ def test_the_wide_peak_of_short_pairs_makes_no_rival():
     assert not errors.any()
 
 
-def test_an_oblong_peak_is_no_ridge():
-    oblong = 10 * np.exp(-(((STEPS - 4) / 4) ** 2) - STEPS[:, None] ** 2)
-    assert errors_of(oblong) == pytest.approx([0, 0])
+@pytest.mark.parametrize(("speed", "is_flagged"), [(0.7, True), (4, False)])
+def test_an_oblong_peak_hides_the_direction_of_slow_ice_only(speed, is_flagged):
+    others = errors_of(20 * np.exp(-((STEPS - 4) ** 2) - (STEPS[:, None] / 6) ** 2)) ** 2
+    velocity, variance = np.array([[speed, 0]]), np.full((1, 2), 0.01)
+    assert has_distant_rival(velocity, variance, others[None]) == is_flagged
+    assert not has_distant_rival(velocity, variance + 2 * others, others[None]), "sigma covers it"
 
 
 def test_the_neighbours_reject_the_rival_of_one_patch():
