@@ -1,7 +1,7 @@
 """Fit the factors of the stack's uncertainty, and measure what each term gains on held-out data.
 
 ``python bench/fit_errors.py CACHE [FOLDER...]`` takes about five minutes of one core, and ten more
-with the dense stacks of the manual as FOLDER. CACHE keeps the solved samples, so empty it when the
+with the stacks of docs/stack.md as FOLDER. CACHE keeps the solved samples, so empty it when the
 solver changes. The Fiescher and Corbassière glaciers and the test sites of Rhone only test the fit.
 
 The rule is the logarithmic score of a Student's t distribution with the stated standard deviation.
