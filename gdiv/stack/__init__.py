@@ -15,7 +15,7 @@ The files act in this order:
    - `solver.py`: Gauss-Newton steps, on the fit of one pair (`two_layers.py`), the weights of all
      pairs (`fitting.py`), the prior (`prior.py`) and the change in time (`speed_in_time.py`);
    - `assessment.py`, `ambiguity.py`, `false_motion.py`, `variances.py`: flags and errors;
-   - `events.py`, `history.py`: surges, years, seasons and months.
+   - `events.py`, `history.py`, `within_season.py`: surges, years, seasons and months.
 
 3. `averaging.py` and `assembly.py` join the blocks into maps in m/yr. `verdict.py` and `summary.py`
    state the result in words, and `summer_textures.py` averages the summers for the report.

@@ -23,7 +23,7 @@ from gdiv.pixels.equations import Equations
 from gdiv.stack.fitting import CHECK_WINDOW, Support
 from gdiv.stack.pairing import ANNUAL, LAG_CLASSES, Pair, at_most
 from gdiv.stack.prior import WEIGHTS
-from gdiv.stack.reach import REACH
+from gdiv.stack.reach import MAX_MOTION
 from gdiv.stack.search import Searcher
 from gdiv.stack.solver import Solution
 
@@ -130,7 +130,7 @@ def rival_variance(state: Solution) -> Image:
     stack, cells = state.stack, state.stack.cells
     motion = state.velocity * np.float32(stack.interval)
     fastest = np.percentile(np.abs(motion[cells.ice]).max(1), 99.5)
-    reach = min(RIVALS.faster * fastest + RIVALS.beyond, REACH.widest)
+    reach = min(RIVALS.faster * fastest + RIVALS.beyond, MAX_MOTION)
     steps = np.linspace(-reach, reach, 2 * int(np.clip(2 * reach, *RIVALS.candidates)) + 1)
 
     main, short = _score_all_lags(state, steps)

@@ -359,13 +359,13 @@ class Layers:
 
         pairs = blend.numbers(lambda block: own(block).pairs)
         missing = blend.lost(span[1]) | ~(pairs >= HALF)
-        doubted = blend.mask(lambda block: own(block).doubted) & ~missing
+        flagged = blend.mask(lambda block: own(block).flagged) & ~missing
         event = blend.mask(lambda block: own(block).measured) & ~missing
         motion = Motion(
             velocity=blend.vectors(lambda block: own(block).apply(block.velocity), shaped=True),
             sigma=blend.vectors(partial(periods.period_error, span)),
             pairs=pairs,
-            filled=(self._filled | doubted) & ~event,
+            filled=(self._filled | flagged) & ~event,
             stationary=self._stationary & ~event,
             missing=missing,
         )
@@ -377,7 +377,7 @@ class Layers:
         surging = blend.mask(lambda block: own(block).surging) & ~missing
         rows, columns = np.nonzero(surging[self._inner])
         return year.assign_coords(periods.label(span, self._dates)), Departure(
-            doubted=int(doubted[self._inner].sum()),
+            flagged=int(flagged[self._inner].sum()),
             measured=len(rows),
             x=float(self._axes["x"][columns].sum()),
             y=float(self._axes["y"][rows].sum()),

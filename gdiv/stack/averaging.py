@@ -34,7 +34,7 @@ class _Digest(NamedTuple):
 
     findings: Findings
     is_measured: bool
-    speeds: Image  # pixels of the cube per year; zero where they are in doubt
+    speeds: Image  # pixels of the cube per year; zero where they are flagged
     intervals: Image
     lags: Series
     shared_error: float  # pixels of the cube per year
@@ -91,7 +91,7 @@ class Periods:
 
     def mean_error(self, block: Block) -> Image:
         """Estimate the error of `mean_velocity`."""
-        events = self._average(block, lambda period: period.extra_error * period.doubted)
+        events = self._average(block, lambda period: period.extra_error * period.flagged)
         return np.hypot(self._error_of_all_periods(block), events[:, None])
 
     def period_error(self, span: Span, block: Block) -> Image:

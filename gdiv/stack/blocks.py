@@ -28,11 +28,12 @@ from gdiv.base.safe_writing import replacing
 from gdiv.pixels.arrays import Image, Mask, Window, meet
 from gdiv.pixels.cells import ICE, Cells
 from gdiv.stack.assessment import Assessment
-from gdiv.stack.history import History, Period, Rate, Spurt
+from gdiv.stack.history import History, Period, Rate
 from gdiv.stack.layout import Place, place_blocks
 from gdiv.stack.one_block import Block, Findings, Problem, solve_block
 from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.screening import Losses, ScreenedCube, cut_window, read_scenes
+from gdiv.stack.within_season import Spurt
 
 #: The records that a file may hold.
 RECORDS = {

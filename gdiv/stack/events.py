@@ -76,7 +76,7 @@ class Event(NamedTuple):
     extra: Image  # (cells, 2); pixels per year
     error: Image
     measured: Mask
-    doubted: Mask  # near the event, and the images show neither it nor the mean motion
+    flagged: Mask  # near the event, and the images show neither it nor the mean motion
     is_displaced: bool = False  # the scenes may only show the ice in another place
 
     @property
@@ -194,19 +194,19 @@ class _Search:
         rival = self._score(pairs, expected + self._widen(extra, measured))
         rival *= cells.distance_from(measured) < AROUND
         standing = self._score(pairs, expected) > np.maximum(rival, EVENTS.stands)
-        doubted = cells.ice & ~measured & is_near & (~standing | (distance < WINDOW))
-        if not (measured | doubted).any():
+        flagged = cells.ice & ~measured & is_near & (~standing | (distance < WINDOW))
+        if not (measured | flagged).any():
             return None
         # Where the texture has not lasted, the event nearby and the two summers stand in.
         around = self._widen(extra, measured | standing)
         summers = sum(each.extra for each in beside) / 2
         trust = (5 * cells.smooth(measured, AROUND)[:, None]).clip(0, 1)
-        extra += (doubted & ~standing)[:, None] * (trust * around + (1 - trust) * summers)
+        extra += (flagged & ~standing)[:, None] * (trust * around + (1 - trust) * summers)
         own, unseen = self._errors(np.hypot(*extra.T), typical_interval(pairs))
         if is_year and not known.any() and self._may_be_parallax(extra, measured, pairs[0]):
-            doubted |= measured
-            return Event(0 * extra, doubted * unseen, known, doubted, is_displaced=True)
-        return Event(extra, measured * own + doubted * unseen, measured, doubted)
+            flagged |= measured
+            return Event(0 * extra, flagged * unseen, known, flagged, is_displaced=True)
+        return Event(extra, measured * own + flagged * unseen, measured, flagged)
 
     def _may_be_parallax(self, extra: Image, measured: Mask, year: Pair) -> bool:
         """Check that another terrain model could give nearly all of an event on flowing ice.

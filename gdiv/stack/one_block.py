@@ -26,14 +26,14 @@ from gdiv.stack.assessment import (
 from gdiv.stack.covers import NEVER, find_clear, find_lost_ice, mask_passing_edges, sample_places
 from gdiv.stack.events import Event, find_events
 from gdiv.stack.fitting import SUPPORT, WINDOW_AREA, Settings, Stack, Support
-from gdiv.stack.history import History, Spurt, find_spurts, measure_months, trace_history
+from gdiv.stack.history import History, trace_history
 from gdiv.stack.layout import holds_second_search
 from gdiv.stack.pairing import Pairs, at_most, choose_pairs, split_by_terrain, typical_interval
 from gdiv.stack.reach import (
-    PROBES,
-    REACH,
+    FIRST_PAIRS,
+    SECOND_PAIRS,
     Plan,
-    adapted,
+    adapt_reach,
     find_start,
     plan_searches,
     searched_pairs,
@@ -52,6 +52,7 @@ from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import Span, Timeline, find_spans
 from gdiv.stack.solver import STEPS, Solution, converge, register, stable_cells, start_from
 from gdiv.stack.variances import suspect_drift
+from gdiv.stack.within_season import Spurt, find_spurts, measure_months
 
 #: Smallest side of a block that can be solved, pixels.
 MIN_SIDE = 16
@@ -161,7 +162,7 @@ def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings
     outside = scenes.seen & ~scenes.ice & ~(scenes.stable & is_pair)
     if outside.sum() < WINDOW_AREA:
         return np.zeros_like(outside)
-    searched = at_most(searched_pairs(pairs)[plan.lag], PROBES.pairs)
+    searched = at_most(searched_pairs(pairs)[plan.lag], FIRST_PAIRS)
     interval = typical_interval(searched)
     if is_pair:
         registration = place_scenes(scenes, pairs, visible_ground(scenes), settings.known_shift)
@@ -284,7 +285,7 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
     state = register(stack, Timeline(problem.years, problem.seasons))
     report("searching")
     early = [pair for pair in pairs if pair.lag <= stack.main[-1].lag]
-    found = find_start(stack, state.registered, early, plan.reach, REACH.pairs[0])
+    found = find_start(stack, state.registered, early, plan.reach, FIRST_PAIRS)
     state = start_from(state, found)
 
     # 3. The scenes are then registered well enough to show faint texture. Two scenes have only one
@@ -295,9 +296,9 @@ def _run_stages(problem: Problem, prepared: Prepared, plan: Plan) -> _Stages:
         is_long = np.ptp(scenes.years) > STEPS.years_per_step
         state = converge(state, early, ROUGH, varies=settings.unsteady and bool(is_long))
         report("searching again")
-        reach = adapted(plan.reach, stack, state.velocity, limit)
-        found = find_start(stack, state.registered, pairs, reach, REACH.pairs[1])
-        state = start_from(state, found, at_most(early, REACH.pairs[0]))
+        reach = adapt_reach(plan.reach, stack, state.velocity, limit)
+        found = find_start(stack, state.registered, pairs, reach, SECOND_PAIRS)
+        state = start_from(state, found, at_most(early, FIRST_PAIRS))
 
     # 4. Solve all pairs.
     report("solving")

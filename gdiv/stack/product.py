@@ -37,7 +37,6 @@ from gdiv.stack.assembly import Layers
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blocks import Blocks, report
 from gdiv.stack.fitting import Settings
-from gdiv.stack.history import describe_months
 from gdiv.stack.one_block import MIN_SIDE, Problem
 from gdiv.stack.pairing import LAG_CLASSES
 from gdiv.stack.screening import ScreenedCube
@@ -55,6 +54,7 @@ from gdiv.stack.verdict import (
     warn_of_notes,
     withhold_motion,
 )
+from gdiv.stack.within_season import describe_months
 
 #: Part of the information from which a lag class is named.
 NAMED = 0.03

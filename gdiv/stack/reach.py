@@ -23,16 +23,31 @@ from gdiv.stack.search import SEARCH, Searcher
 type Reach = dict[int, float]
 
 
-@dataclass(frozen=True)
-class Limits:
-    """Motion that is searched, pixels; two values are within a season and between seasons."""
+class ByLag(NamedTuple):
+    """A motion in the pairs within a season, and in those between seasons, pixels."""
 
-    usual: tuple[float, float] = (12.0, 18.0)  # always searched; it holds most mountain ice
-    narrowest: tuple[float, float] = (5.0, 2.0)  # added to the motion that was found
-    widest: float = 36.0  # the cost grows with its square
-    margin: float = 1.25  # factor over the speed that was found
-    joining: float = 24.0  # up to which longer pairs join the second search
-    pairs: tuple[int, int] = (32, 96)  # most of a lag class, in the first and the second search
+    short: float
+    annual: float
+
+    def of(self, lag: int) -> float:
+        """Select the value of a lag class."""
+        return self.annual if lag == ANNUAL else self.short
+
+
+#: Motion that is always searched. With Sentinel-2, it holds 180 m/yr, and so most mountain ice.
+USUAL_MOTION = ByLag(short=12.0, annual=18.0)
+#: Motion that the second search adds to the fastest one of the first.
+ADDED_MOTION = ByLag(short=5.0, annual=2.0)
+#: Largest motion of any search, pixels; the cost grows with its square.
+MAX_MOTION = 36.0
+#: Factor by which a search exceeds the speed that was found before.
+SPEED_MARGIN = 1.25
+#: Motion up to which pairs of several years join the search of the annual ones, pixels.
+MAX_JOINED_MOTION = 24.0
+#: Longest interval of a searched pair over the median of its lag class; this triples the cost.
+MAX_INTERVAL_RATIO = 1.7
+#: Most pairs of a lag class in the first search and its probes, and in the second search.
+FIRST_PAIRS, SECOND_PAIRS = 32, 96
 
 
 @dataclass(frozen=True)
@@ -40,15 +55,14 @@ class Probes:
     """Quick searches of coarse images for fast ice."""
 
     factor: int = 3  # between the pixels of successive probes
-    side: int = 30  # of the smallest image, pixels
-    pairs: int = 32  # most of a lag class; a start needs no more
-    full: int = 4  # pairs whose cost at the usual reach any probe may have
-    area: float = 0.03  # part of the ice that must show a speed
-    cells: int = 12  # and its fewest cells
-    enough: int = 3  # pairs with which a lag class will show what a longer one has seen
+    min_side: int = 30  # of the coarsest image, pixels
+    budget: int = 4  # pairs whose cost at the usual reach any probe may have
+    near_limit: float = 0.8  # part of the usual reach from which a speed counts as beyond it
+    min_area: float = 0.03  # part of the ice that must show such a speed
+    min_cells: int = 12  # and its fewest cells
+    min_pairs: int = 3  # with which a lag class will show what a longer one has seen
 
 
-REACH = Limits()
 PROBES = Probes()
 
 
@@ -66,7 +80,7 @@ def searched_pairs(pairs: Pairs) -> dict[int, list[Pair]]:
     for lag in reversed(range(ANNUAL)):
         own = [pair for pair in pairs if pair.lag == lag]
         # The cost of a pair grows with the square of its interval.
-        longest = 1.7 * typical_interval(own) if own else 0
+        longest = MAX_INTERVAL_RATIO * typical_interval(own) if own else 0
         groups[lag] = [pair for pair in own if abs(pair.interval) <= longest]
     return {lag: group for lag, group in groups.items() if group}
 
@@ -79,20 +93,27 @@ def plan_searches(given: Brightness, pairs: Pairs, limit: float, settings: Setti
     """
     groups = searched_pairs(pairs)
     intervals = {lag: typical_interval(group) for lag, group in groups.items()}
-    usual = {lag: REACH.usual[lag == ANNUAL] / interval for lag, interval in intervals.items()}
+    usual = {lag: USUAL_MOTION.of(lag) / interval for lag, interval in intervals.items()}
+
+    # 1. Find the fastest ice, and the pixels in which the shortest useful pairs can reach it.
     probed = _probe(given, groups, usual, limit, settings)
-    fastest = min(REACH.margin * max(probed.values(), default=0), limit)
-    able = [lag for lag, group in groups.items() if lag in probed or len(group) >= PROBES.enough]
-    motion = fastest * min((intervals[lag] for lag in able), default=0)
-    factor = max(int(np.ceil(motion / REACH.widest)), 1)
+    fastest = min(SPEED_MARGIN * max(probed.values(), default=0), limit)
+    useful = [lag for lag in groups if lag in probed or len(groups[lag]) >= PROBES.min_pairs]
+    motion = fastest * min((intervals[lag] for lag in useful), default=0)
+    enlargement = max(int(np.ceil(motion / MAX_MOTION)), 1)
+
+    # 2. Plan a search on those pixels, and one on the given pixels.
     if ANNUAL in usual and np.isfinite(limit):  # the user expects ice that is nearly as fast
         usual[ANNUAL] = limit
     plans = []
-    for each in sorted({factor, 1}, reverse=True):
-        wanted = {lag: max(usual[lag], fastest / each) for lag in groups}
-        reach = {n: min(wanted[n], REACH.widest / intervals[n], limit / each) for n in groups}
-        reaching = [lag for lag in groups if reach[lag] >= fastest / each]
-        plans.append(Plan(each, reach, max(reaching, default=min(groups))))
+    for factor in sorted({enlargement, 1}, reverse=True):
+        needed = fastest / factor
+        reach = {
+            lag: min(max(usual[lag], needed), MAX_MOTION / intervals[lag], limit / factor)
+            for lag in groups
+        }
+        reaching = [lag for lag in groups if reach[lag] >= needed]
+        plans.append(Plan(factor, reach, max(reaching, default=min(groups))))
     return plans
 
 
@@ -101,47 +122,52 @@ def _probe(
 ) -> Reach:
     """Speeds beyond the usual reach that each lag class shows on coarse images, pixels per year."""
     found: Reach = {}
-    factor = PROBES.factor
-    while (
-        min(given.ice.shape) >= PROBES.side * factor
-        and min(usual.values()) * factor / PROBES.factor < limit
-    ):
+    factor, searched = PROBES.factor, min(usual.values())
+    while min(given.ice.shape) >= PROBES.min_side * factor and searched < limit:
         scenes = prepare_scenes(given.coarsened(factor))
         searcher = Searcher(scenes, scenes.ice, settings.stationary)
-        for lag, own in groups.items():
-            group = at_most(own, PROBES.pairs)
-            stack = Stack(scenes, group, settings)
-            result = searcher.search(group, min(_widened(usual[lag], group), limit / factor))
-            velocity, score = (to_cells(each, searcher.patches, stack.cells) for each in result)
-            speed = factor * np.abs(velocity).max(-1)
-            beyond = stack.cells.ice & (speed > 0.8 * usual[lag]) & (score > SUPPORT.certain)
-            needed = max(PROBES.area * stack.cells.ice.sum(), PROBES.cells)
-            if beyond.sum() >= needed:  # streaks and shadows match by chance, but in single pairs
-                support = Support(stack, scenes, group, velocity, stack.cells.ice).fitted
-                beyond &= support > min(SUPPORT.certain, 3 * len(group) ** 0.5)
-            if beyond.sum() >= needed:
-                found[lag] = max(found.get(lag, 0), float(np.percentile(speed[beyond], 90)))
-        factor *= PROBES.factor
+        for lag, group in groups.items():
+            stack = Stack(scenes, at_most(group, FIRST_PAIRS), settings)
+            reach = min(_widened(usual[lag], stack.pairs), limit / factor)
+            if speed := _probe_once(stack, searcher, reach, usual[lag] / factor):
+                found[lag] = max(found.get(lag, 0), factor * speed)
+        factor, searched = factor * PROBES.factor, searched * PROBES.factor
     return found
 
 
+def _probe_once(stack: Stack, searcher: Searcher, reach: float, usual: float) -> float:
+    """Find the speed of the ice beyond the `usual` reach; zero if too little ice shows one."""
+    cells, pairs = stack.cells, stack.pairs
+    found = searcher.search(pairs, reach)
+    velocity, score = (to_cells(each, searcher.patches, cells) for each in found)
+    speed = np.abs(velocity).max(-1)
+    is_fast = cells.ice & (speed > PROBES.near_limit * usual) & (score > SUPPORT.certain)
+    needed = max(PROBES.min_area * cells.ice.sum(), PROBES.min_cells)
+    if is_fast.sum() < needed:
+        return 0.0
+    # Streaks and shadows match by chance, but only in single pairs. A pair gives up to three sigma.
+    support = Support(stack, stack.scenes, pairs, velocity, cells.ice).fitted
+    is_fast &= support > min(SUPPORT.certain, 3 * len(pairs) ** 0.5)
+    return float(np.percentile(speed[is_fast], 90)) if is_fast.sum() >= needed else 0.0
+
+
 def _widened(reach: float, pairs: Pairs) -> float:
-    """Widen a probe of few pairs, so that it costs no more than one of `PROBES.full` pairs."""
-    affordable = reach * max(PROBES.full / len(pairs), 1) ** 0.5
-    return min(affordable, REACH.widest / typical_interval(pairs))
+    """Widen a probe of few pairs, so that it costs no more than one of `PROBES.budget` pairs."""
+    affordable = reach * max(PROBES.budget / len(pairs), 1) ** 0.5
+    return min(affordable, MAX_MOTION / typical_interval(pairs))
 
 
-def adapted(reach: Reach, stack: Stack, velocity: Image, limit: float) -> Reach:
+def adapt_reach(reach: Reach, stack: Stack, velocity: Image, limit: float) -> Reach:
     """Fit each search to the speeds that were found, with a margin."""
-    found = REACH.margin * float(np.percentile(np.abs(velocity[stack.cells.ice]).max(1), 99.5))
+    found = SPEED_MARGIN * float(np.percentile(np.abs(velocity[stack.cells.ice]).max(1), 99.5))
     result: Reach = {}
     for lag, group in searched_pairs(stack.pairs).items():
         interval = typical_interval(group)
         if result and found * interval < SEARCH.clear / 2:  # too short for even the fastest ice
             continue
-        wanted = found + REACH.narrowest[lag == ANNUAL] / interval
+        wanted = found + ADDED_MOTION.of(lag) / interval
         # Ice far beyond the reach of a lag class was found by shorter pairs, and stays theirs.
-        result[lag] = min(wanted if wanted * interval <= REACH.widest else reach[lag], limit)
+        result[lag] = min(wanted if wanted * interval <= MAX_MOTION else reach[lag], limit)
     return result
 
 
@@ -162,7 +188,7 @@ def find_start(
             continue
         short: list[Pair] = []
         if lag == ANNUAL:
-            longest = max(REACH.joining / reach[lag], *(abs(pair.interval) for pair in group))
+            longest = max(MAX_JOINED_MOTION / reach[lag], *(abs(pair.interval) for pair in group))
             between = [pair for pair in pairs if pair.lag >= ANNUAL]
             group = [pair for pair in between if abs(pair.interval) <= longest]
             short = [pair for pair in pairs if pair.lag < ANNUAL]
@@ -170,8 +196,8 @@ def find_start(
         found = searcher.search(group, reach[lag], at_most(short, most // 2))
         velocity = to_cells(found.velocity, searcher.patches, stack.cells)
         if longer:
-            rivals = Proposal(longer, best), Proposal(group, velocity)
-            is_taken = compare_lags(stack, registered, *rivals)
+            proposals = Proposal(longer, best), Proposal(group, velocity)
+            is_taken = compare_lags(stack, registered, *proposals)
             velocity = np.where(is_taken[:, None], velocity, best)
         best = velocity
         longer += group
@@ -183,18 +209,13 @@ def to_cells(velocity: Image, known: Mask, cells: Cells) -> Image:
     return np.nan_to_num(cells.pick(spread(velocity, known, PATCH // CELL, cells.zones.shape)))
 
 
-@dataclass(frozen=True)
-class Contest:
-    """Limits of the contest between two lag classes."""
-
-    # Weight of the support between years. It is above one, since other days and weather weaken a
-    # shadow there; the value is a guess.
-    recurring: float = 2.0
-    hole: float = 24.0  # sigma of the majority that decides where no pairs do, pixels
-    speck: float = 0.4  # part of a patch's surroundings below which a region is a speck
-
-
-CONTEST = Contest()
+#: Weight of the support that a motion has between different years, which counts against it. It is
+#: above one, since other days and weather weaken a shadow there; the value is a guess.
+RECURRING_WEIGHT = 2.0
+#: Sigma of the window whose majority closes a hole in fast ice, pixels.
+HOLE_WINDOW = 24.0
+#: Part of the surroundings of a patch that must be fast too; less is a speck of noise.
+MIN_SURROUNDED = 0.4
 
 
 class Proposal(NamedTuple):
@@ -209,28 +230,31 @@ def compare_lags(stack: Stack, registered: Scenes, longer: Proposal, shorter: Pr
     cells = stack.cells
     interval = typical_interval(shorter.pairs)
     motion = np.hypot(*shorter.velocity.T) * interval
-    apart = np.hypot(*(shorter.velocity - longer.velocity).T) * interval
-    proposed = cells.ice & (np.minimum(motion, apart) > SEARCH.step)
+    difference = np.hypot(*(shorter.velocity - longer.velocity).T) * interval
+    proposed = cells.ice & (np.minimum(motion, difference) > SEARCH.step)
     if not proposed.any():
         return proposed
 
-    own = Support(stack, registered, *shorter, proposed).fitted
-    other = Support(stack, registered, *longer, proposed).fitted
+    # 1. Score both proposals. A motion that recurs between different years is no ice.
+    of_shorter = Support(stack, registered, *shorter, proposed).fitted
+    of_longer = Support(stack, registered, *longer, proposed).fitted
     controls = across_years(registered, shorter.pairs)
     recurring = Support(stack, registered, controls, shorter.velocity, proposed).fitted
-    own -= CONTEST.recurring * recurring.clip(0)
+    of_shorter -= RECURRING_WEIGHT * recurring.clip(0)
 
-    better = proposed & (np.minimum(motion, apart) > SEARCH.clear) & (own > other)
-    regions = cells.label_regions(better)
-    # A region must exceed chance by one sigma over a whole window, or by more over less.
-    excess = np.bincount(regions, (own - SUPPORT.likely).clip(0)) * CELL**2 / WINDOW_AREA
+    # 2. Accept the regions whose motion is distinct on average. A region must exceed chance by one
+    # sigma over a whole window, or by more over less.
+    is_better = proposed & (np.minimum(motion, difference) > SEARCH.clear)
+    is_better &= of_shorter > of_longer
+    regions = cells.label_regions(is_better)
+    excess = np.bincount(regions, (of_shorter - SUPPORT.likely).clip(0)) * CELL**2 / WINDOW_AREA
     is_distinct = np.bincount(regions, motion - SEARCH.distinct) > 0
-    won = better & (is_distinct & (excess > 1))[regions]
+    accepted = is_better & (is_distinct & (excess > 1))[regions]
 
-    # Slower ice would imitate an indistinct motion, but the longer pairs would show that ice.
-    is_lost = other < SUPPORT.likely
-    won |= proposed & is_lost & (own > SUPPORT.certain + other.clip(0))
-    return join_region(cells, won, (apart > SEARCH.clear) & is_lost)
+    # 3. Slower ice would imitate an indistinct motion, but the longer pairs would show that ice.
+    longer_fails = of_longer < SUPPORT.likely
+    accepted |= proposed & longer_fails & (of_shorter > SUPPORT.certain + of_longer.clip(0))
+    return join_region(cells, accepted, (difference > SEARCH.clear) & longer_fails)
 
 
 def across_years(scenes: Scenes, pairs: Pairs) -> list[Pair]:
@@ -251,5 +275,5 @@ def across_years(scenes: Scenes, pairs: Pairs) -> list[Pair]:
 
 def join_region(cells: Cells, confirmed: Mask, undecided: Mask) -> Mask:
     """Remove specks from a region of fast ice, and close its holes; no flux would allow them."""
-    enclosed = undecided & (cells.smooth(confirmed, CONTEST.hole) > 0.5)
-    return cells.smooth(confirmed | enclosed, PATCH) > CONTEST.speck
+    enclosed = undecided & (cells.smooth(confirmed, HOLE_WINDOW) > 0.5)
+    return cells.smooth(confirmed | enclosed, PATCH) > MIN_SURROUNDED

@@ -1,4 +1,4 @@
-"""Velocity between two images: the stack of two scenes, and the doubts that only a pair has."""
+"""Velocity between two images: the stack of two scenes, and the flags that only a pair has."""
 
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -132,9 +132,9 @@ def velocity_from_pair(
     notes += [failure] if failure else []
     is_unregistered = bool(ground and (failure or ground.is_ambiguous))
     has_two_orbits = len(set(cube.orbit.values) - {0}) > 1
-    doubts = {"unregistered": is_unregistered, "other_orbit": has_two_orbits}
-    velocity["flags"] = _flag_pair(velocity, doubts)
-    notes += [ALL_FLAGGED.format(flag=name) for name, applies in doubts.items() if applies]
+    of_pair = {"unregistered": is_unregistered, "other_orbit": has_two_orbits}
+    velocity["flags"] = _flag_pair(velocity, of_pair)
+    notes += [ALL_FLAGGED.format(flag=name) for name, applies in of_pair.items() if applies]
 
     velocity.attrs |= _describe_period(cube, velocity.attrs.get(PART_OF_YEAR, ""))
     velocity.attrs["notes"] = "\n".join(notes)
@@ -213,12 +213,12 @@ def _describe_failure(ground: PairRegistration, is_needed: bool) -> str:
     )
 
 
-def _flag_pair(velocity: xr.Dataset, doubts: dict[str, bool]) -> xr.DataArray:
-    """Add the doubts about a whole pair to the flags. One pair is not too few for a pair."""
+def _flag_pair(velocity: xr.Dataset, of_pair: dict[str, bool]) -> xr.DataArray:
+    """Add the flags that apply to a whole pair. One pair is not too few for a pair."""
     flags = velocity["flags"]
     names = [name for name in flags.attrs["flag_meanings"].split() if name != "few_pairs"]
     known = {name: has_flag(flags, name) for name in names}
-    known |= {name: velocity.vx.notnull() & applies for name, applies in doubts.items()}
+    known |= {name: velocity.vx.notnull() & applies for name, applies in of_pair.items()}
     return flag_pixels(velocity, None, **known)
 
 

@@ -31,7 +31,7 @@ NO_DATA_REMEDY = (
     "the position of the outline"
 )
 #: Cause and remedy where a flag takes most of the confirmed motion.
-LATER_DOUBTS = {
+LATER_FLAGS = {
     "against_slope": (
         "the measured motion points uphill",
         "check the order of the dates, and the elevation model",
@@ -63,7 +63,7 @@ NO_GROUND = (
 
 
 def shows_motion(velocity: xr.Dataset) -> bool:
-    """Check that enough of the ice has a motion without a doubt."""
+    """Check that enough of the ice has a motion without a flag."""
     ice = ~has_flag(velocity["flags"], "outside_outline")
     ice &= velocity.vx.notnull() | has_flag(velocity["flags"], "filled")  # also with fill=False
     return int(is_trusted(velocity["flags"]).sum()) >= USABLE * max(int(ice.sum()), 1)
@@ -95,11 +95,11 @@ def _find_cause(velocity: xr.Dataset, limit: float | None, hidden: float) -> tup
     if (share := max(hidden, int(unseen.sum()) / max(int(ice.sum()), 1))) > HALF:
         return name_lack_of_data(share), NO_DATA_REMEDY
 
-    # 2. A motion that the check confirms may have been doubted afterwards.
+    # 2. A motion that the check confirms may have been flagged afterwards.
     confirmed = ice & velocity.vx.notnull()
     confirmed &= ~has_flag(flags, "filled") & ~has_flag(flags, "stationary")
     if confirmed.sum() >= USABLE * ice.sum():
-        for name, finding in LATER_DOUBTS.items():
+        for name, finding in LATER_FLAGS.items():
             if (confirmed & has_flag(flags, name)).sum() > HALF * confirmed.sum():
                 return finding
 
@@ -161,7 +161,7 @@ class ScenesWarning(UserWarning):
 class Departure(NamedTuple):
     """Sums over the pixels in which one period departs from the usual flow."""
 
-    doubted: int  # pixels whose scenes do not show the motion of the model
+    flagged: int  # pixels whose scenes do not show the motion of the model
     measured: int  # pixels with an event; the other sums are over these
     x: float
     y: float
@@ -253,7 +253,7 @@ def collect_notes(
             "in a slip; to map that event, solve only the summers before and after it"
         )
     tied = {last for each in findings for first, last in each.tied if last - first == 1}
-    if hidden := [year for year in differing if year in tied and differing[year].doubted]:
+    if hidden := [year for year in differing if year in tied and differing[year].flagged]:
         notes.append(
             f"the terrain model of the scenes changes in {', '.join(map(str, hidden))}, so these "
             "years are only estimated, and are flagged; to measure them, use scenes from one "
@@ -300,8 +300,8 @@ def _name_departures(differing: dict[int, Departure], pixels: int) -> list[str]:
             f"{y:.0f}, moved at {format_speed(speed)}; use the annual maps with their flags "
             "instead of the mean or the trend"
         )
-    doubted = [n for n, each in differing.items() if each.doubted > NOTED.unsteady * pixels]
-    if years := [str(year) for year in doubted if year not in events]:
+    flagged = [n for n, each in differing.items() if each.flagged > NOTED.unsteady * pixels]
+    if years := [str(year) for year in flagged if year not in events]:
         notes.append(
             f"the scenes of {', '.join(years)} do not show the mean motion on parts of the ice, "
             "which are flagged; use scenes from one orbit and processing baseline, or add scenes "
