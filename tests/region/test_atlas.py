@@ -26,7 +26,7 @@ from gdiv.region import connected_ice, groups, running
 from gdiv.region.atlas import write_atlas
 from gdiv.region.folders import list_sheets
 from gdiv.scenes import fetch
-from gdiv.stack.history import describe_months
+from gdiv.stack.within_season import describe_months
 
 pytestmark = pytest.mark.usefixtures("blank_pictures")
 
