@@ -129,18 +129,21 @@ def _probe(
         for lag, group in groups.items():
             stack = Stack(scenes, at_most(group, FIRST_PAIRS), settings)
             reach = min(_widened(usual[lag], stack.pairs), limit / factor)
-            if speed := _probe_once(stack, searcher, reach, usual[lag] / factor):
-                found[lag] = max(found.get(lag, 0), factor * speed)
+            if speed := _probe_once(stack, searcher, reach, usual[lag], factor):
+                found[lag] = max(found.get(lag, 0), speed)
         factor, searched = factor * PROBES.factor, searched * PROBES.factor
     return found
 
 
-def _probe_once(stack: Stack, searcher: Searcher, reach: float, usual: float) -> float:
-    """Find the speed of the ice beyond the `usual` reach; zero if too little ice shows one."""
+def _probe_once(stack: Stack, searcher: Searcher, reach: float, usual: float, factor: int) -> float:
+    """Find the speed of the ice beyond the `usual` reach; zero if too little ice shows one.
+
+    The `reach` is in the coarse pixels, which are `factor` times as large as those of the speeds.
+    """
     cells, pairs = stack.cells, stack.pairs
     found = searcher.search(pairs, reach)
     velocity, score = (to_cells(each, searcher.patches, cells) for each in found)
-    speed = np.abs(velocity).max(-1)
+    speed = factor * np.abs(velocity).max(-1)
     is_fast = cells.ice & (speed > PROBES.near_limit * usual) & (score > SUPPORT.certain)
     needed = max(PROBES.min_area * cells.ice.sum(), PROBES.min_cells)
     if is_fast.sum() < needed:
