@@ -110,7 +110,7 @@ def test_a_new_file_of_any_format_outdates_the_masks(tiny, name):
     study.save("outlined", study.read_masks())
     gpd.read_file(tiny.root / "ice.geojson").to_file(tiny.folder / name)
     with pytest.raises(StudyError, match="run notebook 01"):
-        tiny.begin("02")
+        tiny.begin("02").open("outlined")
 
 
 def test_a_faulty_table_of_stakes_stops_the_run_at_once(tiny):
