@@ -7,8 +7,8 @@ from typing import Any, NamedTuple
 
 import numpy as np
 import pandas as pd
-import pyproj
 import xarray as xr
+from scoring import with_map_position
 from tongues import Tongue, draw_tongue
 
 import gdiv
@@ -59,7 +59,7 @@ def join(parts: Iterable[Samples]) -> Samples:
 def solve(cube: xr.Dataset) -> xr.Dataset:
     """Solve a stack, and add the variable ``terms`` of its variance."""
     cube = standardise_cube(cube, None, MIN_SIDE)
-    solved = SolvedStack(cube, Settings())
+    solved = SolvedStack(cube, Settings(keeps_terms=True))
     velocity = with_crs_of(solved.load(), cube)
     whole = whole_of(velocity.vx.shape)
     blend = Blend(solved.blocks.over(whole), whole)
@@ -81,21 +81,23 @@ def _stack(layers: xr.Dataset, *names: str) -> Series:
 
 
 def compare_at(velocity: xr.Dataset, places: pd.DataFrame) -> Samples:
-    """Compare a map with places that have ``x``, ``y``, ``vx``, ``vy``, and perhaps a ``year``."""
+    """Compare a map with places that have ``x``, ``y``, ``vx``, ``vy``, and perhaps a ``year``.
+
+    A place without a vector stays in the samples, as an untrusted one whose error is NaN.
+    """
     axes = [axis for axis in ("x", "y", "year") if axis in places]
     points = {axis: xr.DataArray(places[axis].to_numpy(), dims="place") for axis in axes}
     if "year" in places:
         velocity = gdiv.annual_velocity(velocity).assign(terms=velocity.terms)
     found = velocity.sel(points, method="nearest")
     true = places[["vx", "vy"]].to_numpy().T
-    samples = Samples(
+    return Samples(
         errors=_stack(found, "vx", "vy") - true,
         variances=_stack(found, "vx_error", "vy_error") ** 2,
         terms=found.terms.transpose(..., "place").values,
         speeds=np.hypot(*true),
         trusted=gdiv.is_trusted(found["flags"]),
     )
-    return samples.select(np.isfinite(samples.errors.sum(0)))
 
 
 def _list_places(grid: xr.Dataset, ice: Mask, vectors: Series) -> pd.DataFrame:
@@ -107,7 +109,7 @@ def _list_places(grid: xr.Dataset, ice: Mask, vectors: Series) -> pd.DataFrame:
 
 def compare_subsets(maps: Sequence[xr.Dataset]) -> Samples:
     """Compare every two maps of disjoint scenes; their variances add up."""
-    ice = np.all([np.isfinite(each.vx.values) & is_ice(each) for each in maps], 0)
+    ice = np.all([is_ice(each) for each in maps], 0)
     places = _list_places(maps[0], ice, np.zeros((2, *ice.shape)))
     sides = [compare_at(each, places) for each in maps]
     return join(
@@ -129,10 +131,8 @@ def solve_subsets(cube: xr.Dataset, count: int, solved: int | None = None) -> li
 
 def read_surveys(path: Path, velocity: xr.Dataset) -> pd.DataFrame:
     """List annual surveys at their starting points on a map."""
-    surveys = pd.read_csv(path, parse_dates=["end"])
-    to_map = pyproj.Transformer.from_crs(4326, velocity.rio.crs, always_xy=True)
-    x, y = to_map.transform(surveys.lon, surveys.lat)
-    return surveys.assign(x=x, y=y, year=surveys.end.dt.year)
+    surveys = with_map_position(pd.read_csv(path, parse_dates=["end"]), velocity.rio.crs)
+    return surveys.assign(year=surveys.end.dt.year)
 
 
 def solve_decade(glacier: str) -> tuple[xr.Dataset, pd.DataFrame]:

@@ -32,6 +32,8 @@ from scoring import open_glacier, print_table
 
 import gdiv
 from gdiv.checks.data_sets import RHONE_GPS, RHONE_TEST_GPS, fetch_set
+from gdiv.maps.field import Field
+from gdiv.maps.summaries import find_headline
 from gdiv.pixels.arrays import Series
 
 #: Seeds of the drawn tongues; no setting was chosen on them.
@@ -50,16 +52,17 @@ def compute_crps(samples: Samples) -> Series:
 
 
 def score(samples: Samples) -> dict[str, Any]:
-    """Score the flags and the CRPS on all places, and the uncertainty on the trusted ones."""
+    """Score the flags on all places, the CRPS on all vectors, and the rest on the trusted ones."""
     is_far = (samples.errors**2 > SILENT[0] ** 2 * samples.variances).any(0)
     is_wrong = is_far & (np.hypot(*samples.errors) > SILENT[1] * samples.speeds)
     trusted = samples.select(samples.trusted)
     sigmas, errors = np.sqrt(trusted.variances), abs(trusted.errors)
     return {
         "places": len(samples.speeds),
-        "flagged, %": 100 * np.mean(~samples.trusted),
+        "gaps": int(np.isnan(samples.errors).any(0).sum()),
+        "flagged or gap, %": 100 * np.mean(~samples.trusted),
         "silent, %": 100 * np.mean(is_wrong & samples.trusted),
-        "CRPS": compute_crps(samples).mean(),
+        "CRPS": np.nanmean(compute_crps(samples)),
         "within 1 sigma, %": 100 * np.mean(errors < sigmas),
         "within 2 sigma, %": 100 * np.mean(errors < 2 * sigmas),
         "stated over actual": sigmas.mean() / np.sqrt(np.mean(errors**2)),
@@ -69,12 +72,12 @@ def score(samples: Samples) -> dict[str, Any]:
 
 def describe_map(velocity: xr.Dataset) -> dict[str, float]:
     """Count the flagged ice, and the trusted ice whose uncertainty is too wide to be of use."""
-    trusted, ice = gdiv.is_trusted(velocity["flags"]), is_ice(velocity)
-    speeds, errors = velocity.v.values[trusted], velocity.v_error.values[trusted]
+    headline = find_headline(Field(velocity))
+    assert headline is not None
     return {
-        "flagged, %": 100 * np.mean(~trusted[ice]),
-        "sigma above half the speed, %": 100 * np.mean(2 * errors > speeds),
-        "median sigma": float(np.median(errors)),
+        "flagged, %": 100 * (1 - headline.share),
+        "sigma above half the speed, %": 100 * headline.rough,
+        "median sigma": headline.pixel_error,
     }
 
 
@@ -85,11 +88,14 @@ def score_tongue(seed: int) -> dict[str, Any]:
     samples = compare_with_truth(velocity, true)
     row = {
         "kind": "outlet" if tongue.speed > 20 else "icefall" if tongue.icefall else "plain",
-        "relative RMSE": np.linalg.norm(samples.errors) / np.linalg.norm(samples.speeds),
+        "relative RMSE": np.sqrt(np.nansum(samples.errors**2) / np.sum(samples.speeds**2)),
         "bias": np.nanmean(velocity.v.values[ice]) / np.hypot(*true)[ice].mean() - 1,
     }
     scores = score(samples)
-    row |= {name: scores[name] for name in ("flagged, %", "silent, %", "within 1 sigma, %")}
+    row |= {
+        name: scores[name]
+        for name in ("gaps", "flagged or gap, %", "silent, %", "within 1 sigma, %")
+    }
     if trusted.any():
         mean = velocity.gdiv.area_means().iloc[0]
         row["sigmas of the mean"] = abs(mean.v - np.hypot(*true)[trusted].mean()) / mean.v_error

@@ -33,7 +33,7 @@ from scoring import choose_rhone_scenes, open_glacier, print_table, read_cells, 
 import gdiv
 from gdiv.checks.data_sets import RHONE_GPS
 from gdiv.pixels.arrays import Series
-from gdiv.stack.variances import FACTORS
+from gdiv.stack.variances import FACTORS, add_terms
 
 #: Degrees of freedom of the errors; 95 % of them then lie within two sigma.
 FREEDOM = 4
@@ -90,8 +90,7 @@ def read_source(path: Path, collect: Callable[[], Samples]) -> Samples:
     if not path.exists():
         print(f"solving {path.stem}", flush=True)
         samples = collect()
-        fitted = np.tensordot(np.square(list(FACTORS.values())), samples.terms, 1)
-        rest = (samples.variances - fitted).clip(0)
+        rest = (samples.variances - add_terms(samples.terms)).clip(0)
         np.savez(path, *samples._replace(variances=rest).select(samples.trusted))
     samples = Samples._make(np.load(path).values())
     return samples.select(slice(None, None, len(samples.speeds) // MOST + 1))

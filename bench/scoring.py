@@ -73,9 +73,13 @@ def score_cells(velocity: xr.Dataset, cells: pd.DataFrame) -> dict[str, float]:
 def read_sites(name: str, crs: str) -> pd.DataFrame:
     """Average the surveys of each site of a set."""
     surveys = pd.read_csv(fetch_set(name))
-    sites = surveys.groupby("name").mean(numeric_only=True)
-    x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(sites.lon, sites.lat)
-    return sites.assign(x=x, y=y)
+    return with_map_position(surveys.groupby("name").mean(numeric_only=True), crs)
+
+
+def with_map_position(places: pd.DataFrame, crs: str) -> pd.DataFrame:
+    """Add ``x`` and ``y`` in a CRS to a table with ``lon`` and ``lat``."""
+    x, y = pyproj.Transformer.from_crs(4326, crs, always_xy=True).transform(places.lon, places.lat)
+    return places.assign(x=x, y=y)
 
 
 def read_cells(glacier: str, slowest: float = FAST) -> pd.DataFrame:

@@ -22,7 +22,16 @@ from gdiv.archives.choose import (
     list_item_ids,
     tabulate_scenes,
 )
-from gdiv.archives.stac_items import PRIVATE, Item, is_synthetic, read_id, tabulate_files
+from gdiv.archives.stac_items import (
+    PRIVATE,
+    UNREADABLE,
+    Drop,
+    Item,
+    drop_scenes,
+    is_synthetic,
+    read_id,
+    tabulate_files,
+)
 from gdiv.base.errors import SceneError, check_limit, counted, listed
 from gdiv.catalog import Source, StudyArea
 from gdiv.geo.buckets import require_consent
@@ -58,9 +67,8 @@ WORKERS = 8
 #: to the network, and a result from the rest would be worse than one from a later attempt.
 MAX_UNREADABLE = 0.15
 
-#: Reason for dropping a scene that lies beside a glacier, and the start of that for a damaged one.
-NO_ICE = "has no data over the glacier"
-UNREADABLE = "could not be read"
+#: Why a scene that lies beside a glacier is dropped.
+NO_ICE = Drop("no data", "has no data over the glacier")
 
 
 def load_cube(
@@ -320,7 +328,7 @@ class ArchiveStack:
         """
         self.count_scenes(max_scenes)
         require_consent(self.files.bucket)
-        private = self.table.id[self.table.reason.str.startswith(PRIVATE)]
+        private = self.table.id[self.table.cause == PRIVATE]
         if len(private):
             message = f"left out, because their files are not public: {listed(private)}"
             warnings.warn(message, stacklevel=2)
@@ -367,7 +375,7 @@ class ArchiveStack:
                 extremes |= {on_ice.min(), on_ice.max()}
                 shown += on_ice.size
         if not shown:
-            return {"verdict": "drop", "reason": NO_ICE}
+            return {"verdict": "drop", **NO_ICE._asdict()}
         if len(extremes) == 1:
             return {"verdict": "drop", "reason": "has the same value everywhere on the glacier"}
 
@@ -414,8 +422,8 @@ class ArchiveStack:
                 try:
                     facts = task.get()
                 except DamageError as error:
-                    _, _, cause = str(error).partition(UNREADABLE)  # without the scene's name
-                    facts = {"verdict": "drop", "reason": UNREADABLE + cause}
+                    reason = str(error).removeprefix(f"{name} ")
+                    facts = {"verdict": "drop", "cause": UNREADABLE, "reason": reason}
                     lost.append(name)
                     if len(lost) > most_lost:
                         raise SceneError(
@@ -427,10 +435,9 @@ class ArchiveStack:
         if lost:
             warnings.warn(f"left out as unreadable: {listed(lost)}", stacklevel=3)
 
-    def _drop(self, reasons: dict[Any, str]) -> None:
+    def _drop(self, drops: dict[Any, Drop]) -> None:
         self._sizes.clear()
-        self.table.loc[list(reasons), "verdict"] = "drop"
-        self.table.loc[list(reasons), "reason"] = list(reasons.values())
+        drop_scenes(self.table, drops)
 
 
 def _group(files: pd.DataFrame) -> dict[str, Bands]:

@@ -20,6 +20,7 @@ import shapely
 from odc.geo.geobox import GeoBox
 
 from gdiv.archives.stac_items import (
+    Drop,
     Item,
     describe_items,
     dictionary,
@@ -67,6 +68,9 @@ CLOSE, HALF_CLEAR = (3, 8), 0.5
 #: Part of the glacier's box that a further tile must add to be worth its download.
 MIN_GAIN = 0.005
 
+#: First words of the reason for using a scene, and the cause of one beyond its season's best.
+IN_STACK, SURPLUS = "in the stack", "enough clearer scenes"
+
 #: Separator of the identifiers of a scene's further tiles.
 SEPARATOR = "|"
 
@@ -77,6 +81,7 @@ COLUMNS = {
     "season_year": "Int64",
     "verdict": str,
     "reason": str,
+    "cause": str,
     "orbit": "Int64",
     **dict.fromkeys(("tile", "platform", "baseline"), str),
     **dict.fromkeys(("cloud_cover", "sun_azimuth", "sun_elevation"), float),
@@ -236,7 +241,7 @@ def tabulate_scenes(
     if len(sound):
         placed = {each: _place(each, grid) for each in set(images.grid)}
         grids = images.grid[sound.id]
-        scenes.loc[sound.index, ["resampled", "reason"]] = [placed[each] for each in grids]
+        scenes.loc[sound.index, ["resampled", "cause", "reason"]] = [placed[each] for each in grids]
         sound = scenes[scenes.reason == ""]
 
     box = box_polygon(glacier.bbox)
@@ -252,19 +257,20 @@ def tabulate_scenes(
     return scenes[list(COLUMNS)], files
 
 
-def _place(stored: GeoBox | None, grid: GeoBox) -> tuple[str, str]:
-    """Describe how the pixels of a scene differ from the grid, and any reason to drop it."""
+def _place(stored: GeoBox | None, grid: GeoBox) -> tuple[str, str, str]:
+    """Describe how the pixels of a scene differ from the grid; add the fields of any `Drop`."""
     if stored is None:  # only its file states them
-        return "", ""
+        return "", "", ""
     try:
         size = metric_grid(stored[:2, :2], "its file").affine.a
     except InputError as error:
-        return "", str(error)
+        return "", "", str(error)
+    reason = describe_too_coarse(size, grid)
     if size < FINEST * grid.affine.a:
-        return "", f"its pixels of {size:g} m are too fine for the grid of {grid.affine.a:g} m"
-    if reason := describe_too_coarse(size, grid):
-        return "", reason
-    return describe_difference(stored, grid), ""
+        reason = f"its pixels of {size:g} m are too fine for the grid of {grid.affine.a:g} m"
+    return (
+        ("", "other pixel size", reason) if reason else (describe_difference(stored, grid), "", "")
+    )
 
 
 def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any, str, str]]:
@@ -292,8 +298,10 @@ def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any
     joined = [main, *parts]
     version = f" (version {main.version}), which is kept" if main.version else ""
     for row in tiles.index.difference([tile.Index for tile in joined]):
+        yield row, "cause", "duplicate"
         yield row, "reason", f"duplicate of {main.id}{version}"
     for part in parts:
+        yield part.Index, "cause", "tile of another scene"
         yield part.Index, "reason", f"joined to {main.id}"
     yield main.Index, "parts", SEPARATOR.join(part.id for part in parts)
     yield main.Index, "tile", "+".join(dict.fromkeys(tile.tile for tile in joined))
@@ -302,7 +310,7 @@ def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any
 
 
 def _reason_to_use(scene: Any) -> str:
-    remarks = ["in the stack"]
+    remarks = [IN_STACK]
     if scene.filled_from:
         remarks.append(f"filled from {scene.filled_from}")
     if scene.parts:
@@ -312,15 +320,15 @@ def _reason_to_use(scene: Any) -> str:
     return "; ".join(remarks)
 
 
-def find_cloudiest(scenes: pd.DataFrame, max_scenes: int) -> dict[Any, str]:
+def find_cloudiest(scenes: pd.DataFrame, max_scenes: int) -> dict[Any, Drop]:
     """Give a reason, by row, for each scene whose classification is not worth its requests."""
     most = SCREENED * max_scenes
     ranks = scenes.cloud_cover.groupby(scenes.season_year).rank(method="first")
     reason = f"not among the {most} scenes of its season with the least cloud cover"
-    return dict.fromkeys(scenes.index[ranks > most], reason)
+    return dict.fromkeys(scenes.index[ranks > most], Drop(SURPLUS, reason))
 
 
-def find_useless(scenes: pd.DataFrame, max_scenes: int, close_pairs: int = 0) -> dict[Any, str]:
+def find_useless(scenes: pd.DataFrame, max_scenes: int, close_pairs: int = 0) -> dict[Any, Drop]:
     """Give a reason, by row, for each scene that is overcast or beyond its season's best.
 
     The scenes of the best `close_pairs` of each season come first.
@@ -338,9 +346,9 @@ def find_useless(scenes: pd.DataFrame, max_scenes: int, close_pairs: int = 0) ->
     shuffled = weight[hashes.sort_values().index]
     ranks = shuffled.groupby(scenes.season_year).rank(method="first", ascending=False).sort_index()
     beyond = f"not among the {max_scenes} clearest scenes of its season"
-    reasons = dict.fromkeys(ranks.index[ranks > max_scenes], beyond)
+    reasons = dict.fromkeys(ranks.index[ranks > max_scenes], Drop(SURPLUS, beyond))
     for row, share in scenes.clear[are_overcast(scenes.clear, ranks)].items():
-        reasons[row] = f"overcast: {100 * share:.0f} % of the glacier is clear"
+        reasons[row] = Drop("cloud", f"overcast: {100 * share:.0f} % of the glacier is clear")
     return reasons
 
 

@@ -7,12 +7,12 @@ A faulty item gets a reason and never ends a run.
 
 import os
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, date, datetime, timedelta
 from functools import cache
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, NamedTuple
 from urllib.parse import urlsplit
 
 import numpy as np
@@ -45,8 +45,8 @@ OWN_SCALE = "gdiv:own_scale"
 #: Field of an asset of `gdiv items` with the name of its band in the cube. Each is used.
 LABEL = "gdiv:label"
 
-#: Beginning of the reason for an item that needs credentials, unlike the others of its source.
-PRIVATE = "unlike other scenes, it has files in the bucket"
+#: Causes of a dropped scene: it needs credentials unlike the others, or its file or item is bad.
+PRIVATE, UNREADABLE, MALFORMED = "not public", "unreadable", "malformed item"
 
 #: Shape of a file whose item states only where it begins.
 UNKNOWN_SHAPE = (2**15, 2**15)
@@ -215,12 +215,25 @@ def read_scaling(asset: dict[str, Any]) -> tuple[float | None, float | None]:
     return float(scale) if scale > 0 else None, float(offset) if np.isfinite(offset) else None
 
 
+class Drop(NamedTuple):
+    """Why a scene is not used."""
+
+    cause: str  # a short label, by which code decides and a timeline groups the scenes
+    reason: str  # in words
+
+
+def drop_scenes(scenes: pd.DataFrame, drops: Mapping[Any, Drop]) -> None:
+    """Enter the verdict on some rows into a table of scenes."""
+    for row, drop in drops.items():
+        scenes.loc[row, ["verdict", *Drop._fields]] = ["drop", *drop]
+
+
 def describe_items(
     items: Sequence[Item], source: Source, glacier: StudyArea
 ) -> tuple[pd.DataFrame, pd.DataFrame]:
     """Make a table with one row for each item, and the table of files of `gdiv.scenes.load`.
 
-    An item that cannot be used has a ``reason``, and no files.
+    An item that cannot be used has a ``reason``, perhaps a ``cause``, and no files.
     """
     required = [source.image]
     # If some scenes have a mask, scenes without one would pass with undetected clouds.
@@ -231,23 +244,26 @@ def describe_items(
     scenes, files, names = [], [], set()
     for item in items:
         scene: dict[str, Any] = {"id": read_id(item)}
-        own = []
+        own, cause = [], ""
         try:
             scene |= _describe_scene(item, source)
             scene["season_year"] = glacier.season.year_of(scene["date"].date())
-            reason = _find_fault(item, scene, required, source, glacier)
-            if not reason:
+            if missing := [name for name in required if not read_asset(item, name)]:
+                cause, reason = "no image", f"asset {', '.join(missing)} is missing"
+            elif not (reason := _find_fault(item, scene, source, glacier)):
                 own = list(_describe_files(item, scene, source, read_header))
                 reason = next((file["fault"] for file in own if file["fault"]), "")
+                cause = UNREADABLE if any(file.get("is_unreadable") for file in own) else ""
         except ValidationError as error:
             fault = error.errors()[0]
+            cause = MALFORMED
             reason = f"could not be parsed: its {fault['loc'][0]} is {fault['input']!r}"
         except (ValueError, TypeError) as error:
-            reason = f"could not be parsed: {error}"
+            cause, reason = MALFORMED, f"could not be parsed: {error}"
         if not reason and scene["id"] in names:
             reason = "has the id of an earlier scene"
         names.add(scene["id"])
-        scenes.append(scene | {"reason": reason})
+        scenes.append(scene | {"cause": cause, "reason": reason})
         files += [] if reason else own
     return _drop_private(pd.DataFrame(scenes), pd.DataFrame(files, columns=FILE_COLUMNS))
 
@@ -262,12 +278,18 @@ def _drop_private(scenes: pd.DataFrame, files: pd.DataFrame) -> tuple[pd.DataFra
     for name, link, bucket in zip(files.id, files.link, files.bucket, strict=True):
         if link.startswith("s3://") and (bucket is None or lacks_consent(bucket)):
             remedy = BILLED if bucket else "to read it, describe it under buckets in your catalog"
-            reasons[name] = f"{PRIVATE} s3://{urlsplit(link).netloc}; {remedy}"
+            reasons[name] = (
+                "unlike other scenes, it has files in the bucket "
+                f"s3://{urlsplit(link).netloc}; {remedy}"
+            )
     is_private = files.id.isin(reasons)
     if is_private.all():
         return scenes, files
     is_dropped = scenes.id.isin(reasons) & (scenes.reason == "")
-    scenes = scenes.assign(reason=scenes.reason.mask(is_dropped, scenes.id.map(reasons)))
+    scenes = scenes.assign(
+        cause=scenes.cause.mask(is_dropped, PRIVATE),
+        reason=scenes.reason.mask(is_dropped, scenes.id.map(reasons)),
+    )
     return scenes, files[~is_private].reset_index(drop=True)
 
 
@@ -325,11 +347,7 @@ def _choose_offset(
     return OFFSET if baseline >= OFFSET_BASELINE else 0.0, f"baseline {named}"
 
 
-def _find_fault(
-    item: Item, scene: dict[str, Any], required: list[str], source: Source, glacier: StudyArea
-) -> str:
-    if missing := [name for name in required if not read_asset(item, name)]:
-        return f"asset {', '.join(missing)} is missing"
+def _find_fault(item: Item, scene: dict[str, Any], source: Source, glacier: StudyArea) -> str:
     if scene["footprint"] is None:
         return "has no location: neither geometry nor bbox"
     if glacier.tile and scene["tile"] not in ("", glacier.tile):
@@ -413,7 +431,7 @@ def _locate_band(link: str, number: int, read_header: ReadHeader) -> dict[str, A
     try:
         layers = read_header(str(find_netcdf(link) or link), "its file")
     except DamageError as error:
-        return {"fault": f"could not be read ({error})"}
+        return {"fault": f"could not be read ({error})", "is_unreadable": True}
     except InputError as error:
         return {"fault": str(error)}
 

@@ -10,7 +10,7 @@ from gdiv.jobs.output_folder import CHECKSUMS, Replaced, check_outputs, lock_fol
 from gdiv.region.folders import MAKER, PLAN, SUMMARY, list_sheets
 from gdiv.study import upkeep
 from gdiv.study.opening import read_request
-from gdiv.study.records import ResultFolder
+from gdiv.study.records import Fault, ResultFolder
 from gdiv.study.results import list_earlier
 
 
@@ -83,15 +83,15 @@ def check_folder(folder: Path) -> None:
 def _state_faults(checked: dict[str, str]) -> list[str]:
     """State each fault once, with the later results that it makes out of date."""
     lines = []
-    stale: dict[str, list[str]] = {}
+    stale: dict[Fault, list[str]] = {}
     for name, fault in checked.items():
-        if any(fault.startswith(f"{cause} ") for cause in checked):
+        if fault and isinstance(fault, Fault):
             stale.setdefault(fault, []).append(name)
         elif fault:
             lines.append(f"{name}: {fault}")
     for fault, names in stale.items():
-        later = [name for name in names if not fault.startswith(f"{name} ")]
-        lines.append(fault + f"\n    therefore out of date: {listed(later)}" * bool(later))
+        later = [name for name in names if name != fault.result]
+        lines.append(f"{fault}\n    therefore out of date: {listed(later)}" if later else fault)
     return lines
 
 

@@ -378,7 +378,7 @@ def _draw_place(axis: Axes, rows: pd.DataFrame, surveys: pd.DataFrame) -> str:
 
     # 2. Draw the trend through the weighted mean.
     known = np.isfinite(value) & (change_error > 0)
-    if first.change.startswith("not steady"):
+    if first.get("unsteady"):
         verdict = "not steady"
     elif np.isfinite(first.trend):
         trend, trend_error = first.trend / factor, first.trend_error / factor

@@ -29,7 +29,7 @@ from gdiv.figures.style import (
 from gdiv.maps.field import Field
 from gdiv.maps.flags import DOUBTS, FLAGS, is_doubted
 from gdiv.maps.periods import format_period
-from gdiv.maps.uncertainty import stands_out
+from gdiv.maps.uncertainty import solved_side, stands_out
 from gdiv.maps.years import each_year
 from gdiv.pixels.arrays import Image, Mask
 
@@ -96,7 +96,7 @@ def collect_map(
 
     # 2. Paint the layers, and find the direction of the ice that moves clearly.
     views = _paint_speeds(speeds)
-    side = field.spacing * step / velocity.attrs.get("solved_pixel", field.spacing)
+    side = solved_side(field.dataset, step)
     views += [_paint_change(each, n, side) for n, each in enumerate(others, len(speeds))]
     turns = np.round(np.arctan2(-vy, vx) / (2 * np.pi) * LEVELS) % LEVELS
     arrows = np.where(speeds[0].values > 2 * error, turns, LEVELS)

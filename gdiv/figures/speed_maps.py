@@ -67,7 +67,7 @@ from gdiv.maps.flags import DOUBT_BITS, FLAGS, describe_doubts, is_doubted, shar
 from gdiv.maps.overlays import CHECK_PLACE, Places
 from gdiv.maps.standard_form import standardise_velocity
 from gdiv.maps.stores import north_up
-from gdiv.maps.uncertainty import stands_out
+from gdiv.maps.uncertainty import solved_side, stands_out
 from gdiv.maps.units import in_metres_per_year
 from gdiv.maps.years import without_years
 from gdiv.pixels.arrays import Image, Mask
@@ -277,8 +277,7 @@ def plot_trend(
     ice = thin_image(find_ice(velocity))
     trend = np.where(ice, thin_image(velocity.v_trend.values), np.nan)
     error = np.where(ice, thin_image(velocity.v_trend_error.values), np.nan)
-    spacing = abs(float(velocity.x[1] - velocity.x[0]))
-    side = spacing * velocity.x.size / ice.shape[1] / velocity.attrs.get("solved_pixel", spacing)
+    side = solved_side(velocity, velocity.x.size / ice.shape[1])
     is_unsure = is_doubted(thin_image(velocity["flags"].values)) | ~stands_out(trend, error, side)
     limit = signed_limit(trend, error)
 

@@ -1,6 +1,5 @@
 """Figures of the notebooks: the study site, its scenes, and the methods at work."""
 
-import re
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -51,20 +50,6 @@ MARGIN = pd.Timedelta(5, "D")  # before the first and after the last scene of al
 #: Days up to which a timeline has several ticks per month; a longer one has at least two months.
 SHORT_SEASON = 62
 ROW_HEIGHT = 0.2  # inches, of one row of a timeline
-#: Rows of the dropped scenes in a timeline: the first entry whose pattern occurs in the reason.
-REASON_LABELS = {
-    "^not among": "enough clearer scenes",
-    "^duplicate": "duplicate",
-    "^joined": "tile of another scene",
-    "^no partner": "no partner",
-    "^could not": "unreadable",
-    "^asset": "no image",
-    "^its pixels": "other pixel size",
-    "^(fresh )?snow": "snow",
-    "^shadow": "shadow",
-    "no data|has data": "no data",
-    "^(cloud|overcast)|is clear": "cloud",
-}
 CONTRAST_LIMIT = 2  # local standard deviations shown as black and white
 #: Shortest task that is drawn, as a fraction of the whole time; the others would hide it.
 MIN_DURATION = 0.003
@@ -171,7 +156,8 @@ def plot_timeline(scenes: pd.DataFrame, *, ax: Panels | None = None) -> Figure:
     Parameters
     ----------
     scenes : pandas.DataFrame
-        One row per scene: ``date``, ``season_year``, ``verdict`` ("use" or "drop") and ``reason``.
+        One row per scene: ``date``, ``season_year`` and ``verdict`` ("use" or "drop"). The dropped
+        scenes of each ``cause`` get their own row.
     ax : array of matplotlib.axes.Axes, optional
         Axes to draw into, one per season. By default, a new figure is created.
 
@@ -187,7 +173,8 @@ def plot_timeline(scenes: pd.DataFrame, *, ax: Panels | None = None) -> Figure:
     >>> figure = gdiv.figures.plot_timeline(examples.study().open("scenes"))
     """
     years = sorted(scenes.season_year.dropna().unique())
-    labels = scenes.reason.map(_label_reason).mask(scenes.verdict == "use", "used")
+    causes = scenes.reindex(columns=["cause"]).cause.astype("string").fillna("")
+    labels = causes.replace("", "other").mask(scenes.verdict == "use", "used")
     rows = list(dict.fromkeys(["used", *labels]))
     scenes = scenes.assign(row=labels.map(rows.index))
     size = (FIGURE_WIDTH, (ROW_HEIGHT * len(rows) + 0.6) * len(years) + 0.3)
@@ -212,12 +199,6 @@ def plot_timeline(scenes: pd.DataFrame, *, ax: Panels | None = None) -> Figure:
         axis.xaxis.set_major_formatter(mdates.DateFormatter("%d %b"))
         axis.set_xlim(starts[year] + first, starts[year] + last)
     return figure
-
-
-def _label_reason(reason: object) -> str:
-    """Shorten the reason for dropping a scene to the name of its row in a timeline."""
-    fitting = (label for pattern, label in REASON_LABELS.items() if re.search(pattern, str(reason)))
-    return next(fitting, "other")
 
 
 @styled()

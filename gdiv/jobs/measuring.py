@@ -55,10 +55,10 @@ from gdiv.jobs.solving import (
     with_images,
     write_stack,
 )
-from gdiv.local.folder import OTHER_BAND, UNUSED_MASK, Folder
+from gdiv.local.folder import Folder
 from gdiv.local.folder_items import USES, format_statuses
-from gdiv.local.folder_stack import OTHER_YEAR, open_folder
-from gdiv.local.listing import LEFT_OUT
+from gdiv.local.folder_stack import open_folder
+from gdiv.local.listing import LeftOut
 from gdiv.maps.field import Field
 from gdiv.maps.summaries import format_summary, summarise_pair
 from gdiv.maps.uncertainty import format_value
@@ -171,9 +171,9 @@ def measure_folder(
         if text := format_statuses(listed.root, listed.statuses, uses):
             print(text)
         left_out = [
-            (name, status.removeprefix(LEFT_OUT))
+            (name, status.reason)
             for name, status in listed.statuses.items()
-            if status.startswith(LEFT_OUT) and status not in (OTHER_BAND, OTHER_YEAR, UNUSED_MASK)
+            if isinstance(status, LeftOut)
         ]
         stakes = find_stakes(options.stakes, listed.root, cube)
         name, other = folder.resolve().name, options.read_other_map(cube)

@@ -34,14 +34,13 @@ from gdiv.geo.sensors import mask_kind, orbit_in_name, parse_baseline
 from gdiv.local.listing import (
     BY_NUMBER,
     CHOOSE_BAND,
-    DAMAGED,
     GUESSED,
-    LEFT_OUT,
     MASK,
     ONLY,
     OTHER_FILE,
     SUFFIXES,
     Choice,
+    LeftOut,
     Listed,
     Row,
     add_frames,
@@ -51,6 +50,7 @@ from gdiv.local.listing import (
     describe_lack,
     find_mask,
     group_by,
+    list_damaged,
     make_row,
     match_scene_list,
     narrow_to_band,
@@ -60,8 +60,8 @@ from gdiv.local.listing import (
 from gdiv.scenes.load import FILL_VALUES, hide_voids
 
 #: Statuses of an image and of a classification until there is a better reason.
-OTHER_BAND = f"{LEFT_OUT}not the band that is matched for its date (see --bands)"
-UNUSED_MASK = f"{LEFT_OUT}a cloud mask that belongs to no scene, or to a scene that already has one"
+OTHER_BAND = "left out: not the band that is matched for its date (see --bands)"
+UNUSED_MASK = "left out: a cloud mask that belongs to no scene, or to a scene that already has one"
 
 #: Number of faults that are listed at once.
 MAX_FAULTS = 20
@@ -138,7 +138,7 @@ class Folder:
         search.days_without -= {row["time"].date() for row in rows if row["time"]}
 
         # 3. List what keeps these files from being one series of scenes.
-        search.statuses |= {name: f"{LEFT_OUT}it {lack}" for name, lack in lacking.items()}
+        search.statuses |= {name: LeftOut(f"it {lack}") for name, lack in lacking.items()}
         search.faults += _describe_rivals(rivals) + _describe_guesses(search.rows)
         search.faults += [
             f"{SCENE_LIST} names the file {cell}, which does not exist" for cell in self._missing
@@ -207,11 +207,8 @@ class Folder:
     @property
     def damage(self) -> dict[str, str]:
         """Description of each damaged file that has been found, by its name."""
-        return {
-            name: f"{name} {status.removeprefix(f'{LEFT_OUT}it ').removesuffix(DAMAGED)}"
-            for name, status in self.statuses.items()
-            if status.endswith(DAMAGED)
-        }
+        damaged = list_damaged(self.statuses)
+        return {name: f"{name} {status.damage}" for name, status in damaged.items()}
 
     def note_damage(self, name: str, error: DamageError) -> None:
         """Record that a file is left out because it cannot be read."""
@@ -345,10 +342,11 @@ def _indent(lines: Sequence[str]) -> str:
     return "".join(f"\n  {line}" for line in [*lines[:MAX_FAULTS], *more])
 
 
-def _status_of(name: str, error: InputError) -> str:
+def _status_of(name: str, error: InputError) -> LeftOut:
     """Shorten the message of an error to a status that files can share."""
-    reason = re.sub(f"^{re.escape(name)} ", "it ", str(error))
-    return LEFT_OUT + reason + (DAMAGED if isinstance(error, DamageError) else "")
+    message = str(error)
+    damage = message.removeprefix(f"{name} ") if isinstance(error, DamageError) else ""
+    return LeftOut(re.sub(f"^{re.escape(name)} ", "it ", message), damage)
 
 
 def _without_copies(rows: list[Row], statuses: dict[str, str]) -> list[Row]:
@@ -363,8 +361,8 @@ def _without_copies(rows: list[Row], statuses: dict[str, str]) -> list[Row]:
             if row["form"] == best["form"]:
                 kept.append(row)
             else:
-                statuses[row["file"]] = (
-                    f"{LEFT_OUT}it has the same time and position as {best['id']}"
+                statuses[row["file"]] = LeftOut(
+                    f"it has the same time and position as {best['id']}"
                 )
     return kept
 

@@ -8,7 +8,7 @@ import pandas as pd
 from gdiv.base.errors import counted, listed
 from gdiv.geo.sensors import FURTHER_BANDS
 from gdiv.local.folder import BandSearch, Folder
-from gdiv.local.listing import DAMAGED, GUESSED, ONLY, Row
+from gdiv.local.listing import GUESSED, ONLY, Row, list_damaged
 
 #: Size of the pixels above which a finer panchromatic band takes the place of all others, m.
 FINEST_PAN = 10
@@ -54,10 +54,10 @@ def _on_same_pixels(further: BandSearch, first: BandSearch) -> BandSearch | None
     places = {(row["time"], row["metric"]) for row in first.rows}
     layers = {row["layer"] for row in first.rows}
     rows = [row for row in further.rows if (row["time"], row["metric"]) in places]
-    damaged = {
+    damaged: dict[str, str] = {
         name: status
-        for name, status in further.statuses.items()
-        if status.endswith(DAMAGED) and name not in first.statuses
+        for name, status in list_damaged(further.statuses).items()
+        if name not in first.statuses
     }
     is_complete = len(rows) + len(damaged) >= len(first.rows)
     is_another = all(row["layer"] not in layers for row in rows)

@@ -35,7 +35,7 @@ from gdiv.geo.sensors import CLASSES
 from gdiv.local.folder import Folder
 from gdiv.local.folder_bands import find_bands
 from gdiv.local.footprints import select_useful, trace_versions
-from gdiv.local.listing import LEFT_OUT, Row, group_by
+from gdiv.local.listing import LeftOut, Row, group_by
 from gdiv.scenes.cube import (
     has_lost_offset,
     has_stated_offset,
@@ -48,7 +48,7 @@ from gdiv.scenes.fetch import Tiling
 from gdiv.scenes.passes import find_passes, order_tiles, share_orbits
 
 #: Status of the files outside the chosen years.
-OTHER_YEAR = f"{LEFT_OUT}outside the chosen years"
+OTHER_YEAR = "left out: outside the chosen years"
 
 
 #: Cache of GDAL while files are checked, bytes; by default it would keep a whole file.
@@ -179,7 +179,8 @@ def _leave_out_coarse(folder: Folder, images: pd.DataFrame, grid: GeoBox) -> pd.
     """Leave out the images that do not resolve a grid, with a warning."""
     reasons = images.resolution.map(lambda size: describe_too_coarse(size, grid))
     is_coarse = reasons != ""
-    folder.statuses |= dict(zip(images.file[is_coarse], LEFT_OUT + reasons[is_coarse], strict=True))
+    statuses = map(LeftOut, reasons[is_coarse])
+    folder.statuses |= dict(zip(images.file[is_coarse], statuses, strict=True))
     if is_coarse.any():
         warnings.warn(
             f"left out, because their pixels are too coarse for the grid of {grid.affine.a:g} m: "

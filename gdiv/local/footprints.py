@@ -20,14 +20,14 @@ from gdiv.geo.grid import cover, crop_to_box, grid_crs, spanning_grid
 from gdiv.geo.outlines import Shapes, read_area
 from gdiv.geo.rasters import DamageError, check_pixels, open_raster, reporting_damage
 from gdiv.local.folder import Folder
-from gdiv.local.listing import LEFT_OUT, Row
+from gdiv.local.listing import LeftOut, Row
 from gdiv.pixels.arrays import whole_of
 from gdiv.scenes.load import FILL_VALUES, hide_voids
 from gdiv.scenes.passes import find_passes
 
 #: Largest side of the thinned image on which a footprint is traced, pixels.
 SIDE = 256
-BLANK = f"{LEFT_OUT}it has no data on the ice"
+BLANK = LeftOut("it has no data on the ice")
 #: rasterio changes the filters of warnings while it traces shapes, which threads would mix up.
 _TRACING = threading.Lock()
 

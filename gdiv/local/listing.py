@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import suppress
 from datetime import date
 from pathlib import Path, PurePosixPath
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 import numpy as np
 import pandas as pd
@@ -57,14 +57,12 @@ BAND_AND_REST = re.compile(
     r"(?:_sr)?[_.-](scl|qa_pixel|fmask|udm2|nir|red|green|blue|b\d{1,2}a?)(?:[_.-].*)?$", re.I
 )
 
-#: Statuses of files that are not scenes, their usual prefix, and the suffix for a damaged file.
+#: Statuses of files that are not scenes.
 MASK = "left out, because its name suggests a mask; rename it if it is a scene"
 OTHER_FILE = (
     "not read, unless an option names it; beside the scenes, a study reads dem.tif, NOTE.md and "
     "files named scenes, stakes, stable or unstable"
 )
-LEFT_OUT = "left out: "
-DAMAGED = "; download it again"
 
 #: Usual headings of ``scenes.csv``.
 SCENE_HEADINGS = {
@@ -101,6 +99,30 @@ class Listed(NamedTuple):
     orbit: int = 0
 
 
+class LeftOut(str):
+    """The status of a file that might have been a scene; a report lists it with its `reason`."""
+
+    reason: str
+    #: What is wrong with a damaged file, as in "is empty"; else empty.
+    damage: str
+
+    def __new__(cls, reason: str, damage: str = "") -> Self:
+        """Word the status."""
+        reason += "; download it again" if damage else ""
+        status = super().__new__(cls, f"left out: {reason}")
+        status.reason, status.damage = reason, damage
+        return status
+
+
+def list_damaged(statuses: dict[str, str]) -> dict[str, LeftOut]:
+    """Select the statuses of the damaged files."""
+    return {
+        name: status
+        for name, status in statuses.items()
+        if isinstance(status, LeftOut) and status.damage
+    }
+
+
 def classify_files(source: Path) -> dict[Path, str]:
     """Give each file of a folder or archive the reason why it is no scene; empty for an image."""
     is_folder = source.is_dir() and source.suffix != ".zarr"
@@ -129,15 +151,15 @@ def _walk(folder: Path, visited: set[Path]) -> Iterator[tuple[Path, str]]:
     visited.add(folder.resolve())
     for path in sorted(folder.iterdir(), key=lambda each: (each.is_symlink(), each)):
         if not path.exists():
-            yield path, "left out: a link to a file that does not exist"
+            yield path, LeftOut("a link to a file that does not exist")
         elif not os.access(path, os.R_OK):
-            yield path, "left out: no permission to read it"
+            yield path, LeftOut("no permission to read it")
         elif not path.is_dir() or path.suffix == ".zarr":
             yield from _unpack(path)
         elif path.resolve() in visited or path.resolve() in folder.resolve().parents:
             yield (
                 path,
-                "left out: a link to a parent folder, or to a folder that is already searched",
+                LeftOut("a link to a parent folder, or to a folder that is already searched"),
             )
         else:
             yield from _walk(path, visited)
@@ -152,8 +174,8 @@ def _unpack(file: Path) -> list[tuple[Path, str]]:
     try:
         names = [PurePosixPath(name.replace("\\", "/")) for name in _list_members(file)]
     except (OSError, zipfile.BadZipFile, tarfile.TarError, EOFError, zlib.error) as error:
-        reason = f"it is a damaged or incomplete archive: {error}".splitlines()[0]
-        return [(file, f"left out: {reason}{DAMAGED}")]
+        damage = f"is a damaged or incomplete archive: {error}".splitlines()[0]
+        return [(file, LeftOut(f"it {damage}", damage))]
     members = [file / name for name in names if not name.is_absolute() and ".." not in name.parts]
     endings = (*DRIVERS, *ARCHIVES, *OTHER_ARCHIVES, *OTHER_RASTERS, *CONTAINERS)
     has_images = any(path.suffix.lower() in endings for path in members)
@@ -173,18 +195,18 @@ def _list_members(archive: Path) -> list[str]:
 def _status_by_name(path: Path, folder: Path) -> str:
     suffix = path.suffix.lower()
     if path.name.startswith("."):  # macOS writes such files to other disks
-        return "left out: hidden file"
+        return LeftOut("hidden file")
     if path.name == RESULT or (path.parent / RESULT / path.stem).exists():
         return OWN_FILE
     if suffix in ARCHIVES + OTHER_ARCHIVES:
         return "left out until you unpack it; gdiv reads zip and tar archives, but not nested ones"
     if suffix in CONTAINERS:
-        return (
-            "left out: this format is not read in a folder; open its bands with xarray, join the "
+        return LeftOut(
+            "this format is not read in a folder; open its bands with xarray, join the "
             "dates along time, and pass that cube to gdiv.velocity_from_stack"
         )
     if suffix in OTHER_RASTERS:
-        return "left out: this format is not read in a folder; convert it: rio convert FILE out.tif"
+        return LeftOut("this format is not read in a folder; convert it: rio convert FILE out.tif")
     if suffix in SIDECARS or path.name.lower().endswith(".aux.xml"):
         return "part of the file with the same name"
     if suffix not in DRIVERS or path == folder / TERRAIN_FILE:

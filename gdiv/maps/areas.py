@@ -22,7 +22,7 @@ from gdiv.maps.overlays import (
     read_features,
     tabulate_features,
 )
-from gdiv.maps.uncertainty import SHARED_ERROR, error_of_mean, stated_length
+from gdiv.maps.uncertainty import Correlation, error_of_mean, stated_correlation
 from gdiv.maps.years import annual_velocity, each_year, join_years
 from gdiv.pixels.arrays import Image, Mask, Series
 
@@ -98,10 +98,10 @@ def average_shapes(
         return_freed_memory()
 
     # 2. Average each shape over the same ice in all periods.
-    length = length or stated_length(velocity)
+    correlation = stated_correlation(velocity, length)
     for number, periods in enumerate(zip(*samples, strict=True)):
         if periods[0].doubted.size:
-            rows = average_periods(periods, pixel, length, velocity.attrs.get(SHARED_ERROR, 0))
+            rows = average_periods(periods, pixel, correlation)
             _cancel_change_errors(rows, velocity, is_all_ice=shapes is None)
         else:
             reason = NO_GEOMETRY if shapes and not shapes[number] else NO_ICE
@@ -151,12 +151,9 @@ def _locate(field: Field, shape: shapely.Geometry | None) -> Callable[[Field], S
 
 
 def average_periods(
-    periods: Sequence[Samples], pixel: float, length: float | None, shared: float
+    periods: Sequence[Samples], pixel: float, correlation: Correlation
 ) -> list[Row]:
-    """Average the samples of one place in each period; a `pixel` has that side in metres.
-
-    Errors cancel beyond their correlation `length`, except for the part that is `shared`.
-    """
+    """Average the samples of one place in each period; a `pixel` has that side in metres."""
     vectors = np.stack([each.vectors for each in periods])
     means = average_same_ice(vectors, np.stack([each.doubted for each in periods]))
     rows = []
@@ -166,7 +163,7 @@ def average_periods(
         values = {"v": means.speed[n], "vx": means.components[n, 0], "vy": means.components[n, 1]}
         row: Row = {}
         for (name, value), errors in zip(values.items(), each.errors, strict=True):
-            error = error_of_mean(errors[trusted], pixel, length, shared)
+            error = error_of_mean(errors[trusted], pixel, correlation)
             row |= {name: value, f"{name}_error": np.hypot(error, means.hidden_error[n])}
         lack = IN_DOUBT if measured.any() else NO_VECTOR
         row |= {

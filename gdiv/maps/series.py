@@ -18,8 +18,8 @@ from gdiv.maps.overlays import CHECK_PLACE, Row, tabulate_features
 from gdiv.maps.periods import PART_OF_YEAR
 from gdiv.maps.uncertainty import (
     CORRELATION_LENGTH,
-    TOO_FAINT,
     Change,
+    is_faint,
     judge_changes,
     stated_length,
 )
@@ -66,17 +66,17 @@ def compute_series(
     table["quantity"] = np.where((table.kind == "gate") & bool(column), "flux", "speed")
     table["unit"] = table.quantity.map(UNITS)
     warn_of_hidden_ice(table[table.value.notna()])
-    table = _with_changes(table, len(features), years.attrs.get("change") == TOO_FAINT)
+    table = _with_changes(table, len(features), is_faint(years.attrs))
     marks = {name: years.attrs[name] for name in (PART_OF_YEAR, "synthetic") if name in years.attrs}
     return table.assign(**marks)
 
 
-def _with_changes(table: pd.DataFrame, count: int, is_faint: bool) -> pd.DataFrame:
+def _with_changes(table: pd.DataFrame, count: int, withholds: bool) -> pd.DataFrame:
     """Reorder the rows of `count` features from year by year to feature by feature; add trends."""
     rows = np.arange(len(table)).reshape(-1, count).T
     values, errors = (table[name].to_numpy(float)[rows] for name in ("value", "change_error"))
     judged = judge_changes(table.iloc[rows[0]], values, errors, table.unit[:count])
-    changes = pd.DataFrame([change.unless_faint(is_faint) for change in judged])
+    changes = pd.DataFrame([change.unless_faint(withholds) for change in judged])
     table = table.assign(**{name: np.tile(changes[name], rows.shape[1]) for name in changes})
     return table.iloc[rows.ravel()].reset_index(drop=True)
 

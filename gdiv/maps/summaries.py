@@ -20,7 +20,7 @@ from gdiv.maps.flags import (
     share_within,
 )
 from gdiv.maps.periods import state_part_of_year
-from gdiv.maps.uncertainty import SHARED_ERROR, format_area, format_value, stated_length
+from gdiv.maps.uncertainty import format_area, format_value, stated_correlation
 from gdiv.pixels.arrays import Mask, nmad, pool_components
 
 #: Percentile of the speeds that stands for the fast ice.
@@ -96,8 +96,7 @@ def find_headline(field: Field) -> Headline | None:
     if not chosen.any():
         return None
     samples = field.within(np.nonzero(chosen))._replace(doubted=np.zeros(chosen.sum(), bool))
-    shared = field.dataset.attrs.get(SHARED_ERROR, 0)
-    (mean,) = average_periods([samples], field.pixel, stated_length(field.dataset), shared)
+    (mean,) = average_periods([samples], field.pixel, stated_correlation(field.dataset))
     speeds, errors = (field.read(name)[chosen] for name in ("v", "v_error"))
     share = float(chosen.sum() / field.ice.sum())
     return Headline(

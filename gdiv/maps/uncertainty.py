@@ -1,7 +1,7 @@
 """Standard errors of speeds, means and trends, and the digits and words that they warrant."""
 
 import math
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -38,7 +38,8 @@ UNLIKELY = 0.002
 PEAK = 1.5
 #: Change over the mean speed with which a line ends just above zero.
 LARGEST_CHANGE = 1.9
-#: Value of the stored attribute ``change`` by which a series recognises a faint stack.
+#: Attribute of a stack whose years mostly repeat its prior, and the words for that.
+FAINT = "trend_is_withheld"
 TOO_FAINT = "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
 
 
@@ -66,19 +67,31 @@ def stated_length(velocity: xr.Dataset) -> float | None:
     return float(length) if length > 0 else median_resolution(velocity)
 
 
+class Correlation(NamedTuple):
+    """How the errors of the pixels of a map depend on each other."""
+
+    length: float | None  # m; without one, all pixels share their whole error
+    shared: float = 0.0  # m/yr; the part that no mean removes
+
+
+def stated_correlation(velocity: xr.Dataset, length: float | None = None) -> Correlation:
+    """Read the correlation of the errors of a map; a given `length` replaces its own."""
+    return Correlation(length or stated_length(velocity), velocity.attrs.get(SHARED_ERROR, 0.0))
+
+
 def error_of_mean(
-    sigma: npt.NDArray[np.floating], spacing: float, length: float | None, shared: float = 0.0
+    sigma: npt.NDArray[np.floating], spacing: float, correlation: Correlation
 ) -> float:
     """Compute the uncertainty of a mean of pixels with errors `sigma` (m/yr; NaN is ignored).
 
-    The part `shared` stays whole. The rest has one independent value per disc of the correlation
-    `length`, in metres like `spacing`. Without a length, all pixels share their whole error, which
-    is the largest that a mean can have.
+    The shared part stays whole. The rest has one independent value per disc of the correlation
+    length. `spacing` is the side of a pixel in metres.
     """
     finite = sigma[np.isfinite(sigma)]
     if not finite.size:
         return np.nan
     largest = float(finite.mean(dtype=float))
+    length, shared = correlation
     if not length:
         return largest
     independent = max(finite.size * spacing**2 / (np.pi * length**2), 1.0)
@@ -86,8 +99,14 @@ def error_of_mean(
     return min(math.sqrt(shared**2 + local * (COMMON + (1 - COMMON) / independent)), largest)
 
 
+def solved_side(velocity: xr.Dataset, step: float) -> float:
+    """Measure a cell of `step` pixels of a map in the pixels on which it was solved."""
+    spacing = abs(float(velocity.x[1] - velocity.x[0]))
+    return float(step * spacing / velocity.attrs.get("solved_pixel", spacing))
+
+
 def stands_out(values: Any, errors: Any, side: float) -> Any:
-    """Find the significant cells of a map whose cells have a `side` in solved pixels.
+    """Find the significant cells of a map, given their `solved_side`.
 
     The limit rises with the area (Bonferroni), so that chance marks a place on as few whole maps
     as `SIGNIFICANT` marks single places.
@@ -142,14 +161,21 @@ class Change(NamedTuple):
     trend: float  # per year
     trend_error: float
     significant: bool
+    unsteady: bool  # the years leave any line so far that no trend describes them
     unseen: float  # largest steady change over the record that agrees with no significant one
     change: str  # in words
 
-    def unless_faint(self, is_faint: bool) -> "Change":
+    def unless_faint(self, withholds: bool) -> "Change":
         """Withhold the trend and its bound if the years mostly repeat the prior of the stack."""
-        if self.significant or not is_faint:
+        if self.significant or not withholds:
             return self
-        return Change(np.nan, np.nan, False, np.nan, TOO_FAINT)
+        return Change(np.nan, np.nan, False, False, np.nan, TOO_FAINT)
+
+
+def is_faint(attributes: Mapping[Hashable, Any]) -> bool:
+    """Check whether a stack withholds its trend; up to release 1.1.0, it had only these words."""
+    earlier = "these scenes cannot show a trend: the ice is too slow, or its texture too faint"
+    return bool(attributes.get(FAINT, attributes.get("change") == earlier))
 
 
 def middle_years(start: Any, end: Any) -> Series:
@@ -204,7 +230,7 @@ def _describe_line(all_years: Any, times: Series, values: Series, line: Trend, u
     years, times, values = all_years[is_known].tolist(), times[is_known], values[is_known]
     if len(years) < 2:
         lack = "these scenes cannot show a trend, which needs values in at least two years"
-        return Change(np.nan, np.nan, False, np.nan, lack)
+        return Change(np.nan, np.nan, False, False, np.nan, lack)
 
     # 1. Measure the change. A gate may be drawn in either direction, so its size counts.
     quantity = "flux" if unit == FLUX_UNITS[1] else "speed"
@@ -221,7 +247,8 @@ def _describe_line(all_years: Any, times: Series, values: Series, line: Trend, u
     # 2. Put it into words.
     period = f"from {years[0]} to {years[-1]}"
     fastest, slowest = values.argmax(), values.argmin()
-    if line.is_uneven and (values[fastest] > PEAK * np.median(values) or not has_trend):
+    is_unsteady = line.is_uneven and (values[fastest] > PEAK * np.median(values) or not has_trend)
+    if is_unsteady:
         words = (
             f"not steady: {format_value(values[fastest])} {unit} in {years[fastest]}, "
             f"{format_value(values[slowest])} in {years[slowest]}"
@@ -247,6 +274,7 @@ def _describe_line(all_years: Any, times: Series, values: Series, line: Trend, u
         trend=float(line.slope),
         trend_error=float(line.error),
         significant=is_significant,
+        unsteady=bool(is_unsteady),
         unseen=np.nan if is_significant else float(size * unseen),
         change=words,
     )

@@ -22,8 +22,8 @@ from odc.geo.geobox import GeoBox
 from scipy import ndimage
 
 from gdiv.archives.archive_stack import ArchiveStack
-from gdiv.archives.choose import most_scenes_of
-from gdiv.archives.stac_items import Item
+from gdiv.archives.choose import IN_STACK, most_scenes_of
+from gdiv.archives.stac_items import Drop, Item, drop_scenes
 from gdiv.base.parallel import load_in_task
 from gdiv.catalog import Glacier, Source
 from gdiv.paper.pairs import list_possible_pairs
@@ -107,7 +107,8 @@ def judge_scenes(
     pandas.DataFrame
         One row per item in the given order, with ``id``, ``date`` (UTC), ``season_year``,
         ``verdict`` ("use" or "drop"), ``reason``, the fields of the item, and the fractions derived
-        from its pixels. Every scene that a stack can use has an ``offset``, whatever its verdict.
+        from its pixels. ``cause`` is a short label for the usual reasons to drop a scene, such as
+        "cloud". Every scene that a stack can use has an ``offset``, whatever its verdict.
         ``parts`` lists the identifiers of further tiles, separated by ``|``; ``resampled``
         describes how its pixels differ from those of the grid, and is empty if they lie on it.
 
@@ -136,10 +137,10 @@ def judge_scenes(
 
     table = scenes.table
     table["clear"] = table.clear.clip(upper=1 - table.no_data)  # a mask may classify a gap
-    table["reason"] = table.reason.str.replace("in the stack", "clear")
+    table["reason"] = table.reason.str.replace(IN_STACK, "clear")
     for scene in scenes.used.itertuples():
-        if reason := _find_fault(scene, glacier):
-            table.loc[scene.Index, ["verdict", "reason"]] = "drop", reason
+        if fault := _find_fault(scene, glacier):
+            drop_scenes(table, {scene.Index: fault})
 
     if not scenes.is_classified and len(scenes.used) >= MIN_COMPARED:
         samples = sample_glacier(scenes.open().reflectance[:, 0], glacier_mask)
@@ -149,20 +150,22 @@ def judge_scenes(
     return _drop_without_partner(table, glacier)
 
 
-def _find_fault(scene: Any, glacier: Glacier) -> str:
+def _find_fault(scene: Any, glacier: Glacier) -> Drop | None:
     required = f"({MIN_CLEAR:.0%} required)"
     if scene.clear < MIN_CLEAR:
-        return f"only {scene.clear:.0%} of the glacier is clear {required}"
+        return Drop("cloud", f"only {scene.clear:.0%} of the glacier is clear {required}")
     if scene.snow > MAX_SNOW:
-        return f"snow on {scene.snow:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
+        reason = f"snow on {scene.snow:.0%} of the ground beside the glacier (limit {MAX_SNOW:.0%})"
+        return Drop("snow", reason)
     if 1 - scene.no_data < MIN_CLEAR:
-        return f"only {1 - scene.no_data:.0%} of the glacier has data {required}"
+        return Drop("no data", f"only {1 - scene.no_data:.0%} of the glacier has data {required}")
     if np.isnan(scene.clear) and scene.cloud_cover > glacier.max_cloud:
-        return (
+        return Drop(
+            "cloud",
             f"cloud over {scene.cloud_cover:.0f} % of the scene "
-            f"(limit {glacier.max_cloud:.0f} %, max_cloud in the catalog; there is no mask)"
+            f"(limit {glacier.max_cloud:.0f} %, max_cloud in the catalog; there is no mask)",
         )
-    return ""
+    return None
 
 
 def _drop_obscured(table: pd.DataFrame, glacier: Glacier) -> None:
@@ -172,8 +175,9 @@ def _drop_obscured(table: pd.DataFrame, glacier: Glacier) -> None:
     obscured = used[used.clear < glacier.min_clear].sort_values("clear", kind="stable")
     for row, scene in obscured.iterrows():
         causes = scene[["fresh_snow", "cloud", "shadow", "no_data"]].astype(float)
+        cause = str(causes.idxmax()).replace("_", " ")
         reason = (
-            f"{str(causes.idxmax()).replace('_', ' ')} on {causes.max():.0%} of the glacier; "
+            f"{cause} on {causes.max():.0%} of the glacier; "
             f"{int(100 * scene.clear)}% is clear ({glacier.min_clear:.0%} required, min_clear in "
             "the catalog)"
         )
@@ -182,7 +186,7 @@ def _drop_obscured(table: pd.DataFrame, glacier: Glacier) -> None:
         if any(after < min(before, MIN_PAIRS) for after, before in sizes):
             table.at[row, "reason"] = f"used for lack of a better scene: {reason}"
         else:
-            table.loc[[row], ["verdict", "reason"]] = "drop", reason
+            drop_scenes(table, {row: Drop(cause, reason)})
             sets = remaining
 
 
@@ -196,7 +200,7 @@ def _drop_without_partner(table: pd.DataFrame, glacier: Glacier) -> pd.DataFrame
         of_orbit = f" of orbit {orbit}" if orbit else ""
         in_season = " from another season" if rule == "annual" else ""
         reason = f"no partner: no other usable scene{of_orbit}{in_season}"
-        table.loc[[row], ["verdict", "reason"]] = "drop", reason
+        drop_scenes(table, {row: Drop("no partner", reason)})
     return table
 
 

@@ -219,7 +219,7 @@ def admit_best(scenes: pd.DataFrame, glacier: Glacier) -> pd.DataFrame:
     """
     if _list_sets(scenes, glacier):
         return scenes
-    readable = scenes[scenes.offset.notna() & ~scenes.reason.str.startswith("duplicate")]
+    readable = scenes[scenes.offset.notna()]
     best = _choose_loosely(readable, glacier)
     is_named = scenes.id.isin([*best.get("reference", []), *best.get("secondary", [])])
     admitted = is_named & (scenes.verdict != "use") & scenes.index.isin(readable.index)

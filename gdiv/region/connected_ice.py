@@ -10,7 +10,7 @@ import numpy as np
 import xarray as xr
 
 from gdiv.archives.archive_stack import NO_ICE, select_clear
-from gdiv.archives.stac_items import is_synthetic
+from gdiv.archives.stac_items import drop_scenes, is_synthetic
 from gdiv.base.errors import listed
 from gdiv.figures.report_contents import Context
 from gdiv.jobs.solving import remove_checkpoints, solve_into, with_background
@@ -69,7 +69,7 @@ class Complex:
         masks = cube[["glacier", "stable"]].assign(background=image)
         table = self.group.scenes.table.copy()
         is_beside = (table.verdict == "use") & ~table.id.isin(cube.scene.values.tolist())
-        table.loc[is_beside, ["verdict", "reason"]] = "drop", NO_ICE
+        drop_scenes(table, dict.fromkeys(table.index[is_beside], NO_ICE))
         used = table[table.verdict == "use"]
         y, x = self.group.window([key])
         return {

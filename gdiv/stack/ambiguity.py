@@ -187,13 +187,23 @@ class Icefalls:
 ICEFALLS = Icefalls()
 
 
-def icefall_variance(state: Solution, texture: Texture) -> Image:
+def lost_texture_variance(state: Solution, texture: Texture, support: Support) -> Image:
+    """Compute the variance (cells, 2) of short icefalls and of gaps in the texture; else zero."""
+    # Ice near a margin, or slower than two pixels, lacks a match for other reasons.
+    motion = np.hypot(*state.velocity.T) * state.stack.interval
+    weights = state.prior.valley.profile**4 * (motion / 2).clip(0, 1) ** 2
+    speed = state.prior.local_speed(state.velocity, 0.0)
+    of_icefalls = _icefall_variance(state, texture, weights, speed)
+    return of_icefalls + _gap_variance(state, support, weights, speed)
+
+
+def _icefall_variance(state: Solution, texture: Texture, weights: Image, speed: Image) -> Image:
     """Square the change (cells, 2) that short pairs ask for where the texture does not last."""
     stack, cells = state.stack, state.stack.cells
     heading = state.velocity / (np.hypot(*state.velocity.T)[:, None] + 1e-9)
 
     # 1. Compare the correlation of each place along the solution with that around it.
-    weights, overlap = _weigh_moving_ice(state), texture.overlap[cells.patch]
+    overlap = texture.overlap[cells.patch]
     sums = (cells.smooth(overlap, sigma, weights + 1e-6) for sigma in ICEFALLS.windows)
     own, around = (each[:, 0] / (each[:, 1] + 1e-6) for each in sums)
     chance = ICEFALLS.chance / len(set(map(stack.span_of, stack.main))) ** 0.5
@@ -206,26 +216,19 @@ def icefall_variance(state: Solution, texture: Texture) -> Image:
     along = texture.short.along(heading)
     gradient, curvature = count * cells.smooth(along, ICEFALLS.short_window).T
     is_significant = gradient**2 > SIGNIFICANT**2 * curvature
-    local = state.prior.local_speed(state.velocity, 0.0) + 1e-6
-    step = gradient / (curvature + (ICEFALLS.short_spread * local) ** -2) / ICEFALLS.shown
+    expected = ICEFALLS.short_spread * (speed + 1e-6)
+    step = gradient / (curvature + expected**-2) / ICEFALLS.shown
     return ((step * (is_lost & is_significant))[:, None] * heading) ** 2
 
 
-def bridged_variance(state: Solution, support: Support) -> Image:
+def _gap_variance(state: Solution, support: Support, weights: Image, speed: Image) -> Image:
     """Square the local speed (cells, 2) where it has far less support than the ice around."""
-    cells, weights, score = state.stack.cells, _weigh_moving_ice(state), support.fitted.clip(0)
+    cells, score = state.stack.cells, support.fitted.clip(0)
     own, around = (cells.smooth(score, sigma, weights + 1e-6) for sigma in ICEFALLS.gap_windows)
     is_lost = _is_near_loss(cells, (around - own) / (around + 1) * weights**0.5 * cells.ice)
-    speed = state.prior.local_speed(state.velocity, 0.0) * is_lost
     # The direction of the flow varies less than its speed, so the error lies along it.
     flow = cells.smooth(state.velocity, CHECK_WINDOW) ** 2 + 1e-12
-    return speed[:, None] ** 2 * flow / flow.sum(1, keepdims=True)
-
-
-def _weigh_moving_ice(state: Solution) -> Image:
-    """Weigh each cell from 0 to 1; ice near a margin, or slower than two pixels, counts less."""
-    motion = np.hypot(*state.velocity.T) * state.stack.interval
-    return state.prior.valley.profile**4 * (motion / 2).clip(0, 1) ** 2
+    return (speed * is_lost)[:, None] ** 2 * flow / flow.sum(1, keepdims=True)
 
 
 def _is_near_loss(cells: Cells, lack: Image) -> Mask:

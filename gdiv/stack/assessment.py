@@ -19,9 +19,8 @@ from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.pixels.equations import Equations
 from gdiv.stack.ambiguity import (
     Texture,
-    bridged_variance,
     has_distant_rival,
-    icefall_variance,
+    lost_texture_variance,
     rival_variance,
 )
 from gdiv.stack.covers import is_snowy
@@ -233,8 +232,9 @@ def _find_creep(state: Solution, summers: Scenes, patches: Mask, year: Pair) -> 
     return motion * has_peak[:, None] / year.interval
 
 
-#: Part of the ice without a flag below which a map shows no usable motion. Chance confirms less.
-USABLE = 0.1
+#: Part of the ice without a flag below which a map shows no usable motion. Six real stacks that
+#: show none have 0.0 %, and synthetic streaks up to 4 %. The snowy Fee Glacier has 9 %.
+USABLE = 0.05
 
 
 @dataclass(frozen=True)
@@ -256,7 +256,7 @@ class Assessment(NamedTuple):
     """Properties of each cell; velocities are in pixels per year."""
 
     sigma: Image  # (cells, 2)
-    terms: Image  # `variance_terms`, from which their factors can be fitted
+    terms: Image | None  # `variance_terms`, if the settings keep them
     shared: float  # the part of the error that all ice shares
     pairs: Image  # number of those with data
     filled: Mask  # the vector comes from the prior
@@ -296,7 +296,7 @@ def measure_solution(state: Solution) -> Measures:
         support=support,
         terms=variance_terms(state, system, rivals),
         rivals=rivals,
-        lost=icefall_variance(state, texture) + bridged_variance(state, support),
+        lost=lost_texture_variance(state, texture, support),
         counts=counts,
         resolution=find_resolution(state, system),
         interval=system.interval,
@@ -340,7 +340,7 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     variance += creep + (unmeasured + shared)[:, None]
     return Assessment(
         sigma=np.sqrt(variance).clip(state.misplaced),
-        terms=measures.terms,
+        terms=measures.terms if stack.settings.keeps_terms else None,
         shared=max(float(np.sqrt(shared[cells.ice].mean())), state.misplaced),
         pairs=count,
         filled=filled,

@@ -54,6 +54,8 @@ class Settings:
     known_shift: KnownShift | None = None
     #: Each block hands out its registered scenes, from which RAFT learns.
     keeps_scenes: bool = False
+    #: Each block keeps the terms of its variance, so that their factors can be fitted.
+    keeps_terms: bool = False
 
     def list_terms(self) -> str:
         """Name the terms of the model that are switched on, for the attributes of a result."""

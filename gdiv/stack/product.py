@@ -328,6 +328,8 @@ def _describe(
     lags = [f"{lag.name} {100 * share:.0f} %" for lag, share in shares if share >= NAMED]
     searched = problem.spacing * max(each.searched for each in findings)
     pixel = problem.spacing * max(each.factor for each in findings)
+    # One value serves the whole map, so the scale in its middle converts it to the ground.
+    scale = cube.map_scale[cube.sizes["y"] // 2, cube.sizes["x"] // 2] if "map_scale" in cube else 1
     return {
         **CF_ATTRIBUTES,
         "title": name_part_in(title, part),
@@ -347,7 +349,7 @@ def _describe(
         "held_out_score": round(float(np.mean([each.confirmation for each in findings])), 1),
         "solved_pixel": pixel,
         NOISE_AREA: float(NOISE_PIXELS * pixel**2 / SQUARE_METRES_PER_KM2),
-        SHARED_ERROR: float(problem.spacing * periods.shared_error),
+        SHARED_ERROR: float(problem.spacing / scale * periods.shared_error),
         "bands": describe_weights(cube.band.values, np.mean([each.bands for each in findings], 0)),
         "max_speed": float(max_speed or round(searched)),
         "travel_years": periods.travel,

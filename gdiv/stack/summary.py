@@ -12,7 +12,14 @@ from gdiv.maps.areas import AVERAGED_AREA, average_same_ice, states_change
 from gdiv.maps.flags import describe_doubts, has_flag, is_doubted, is_trusted, share_flagged
 from gdiv.maps.periods import PART_OF_YEAR, format_period
 from gdiv.maps.summaries import UNITS, Headline, format_ground, summarise_speeds
-from gdiv.maps.uncertainty import SIGNIFICANT, format_percent, format_value, judge_change
+from gdiv.maps.uncertainty import (
+    FAINT,
+    SIGNIFICANT,
+    Change,
+    format_percent,
+    format_value,
+    judge_change,
+)
 from gdiv.maps.years import each_year, join_years, upgrade, with_glacier_speeds
 from gdiv.pixels.arrays import Series
 from gdiv.stack.assessment import FOLDS
@@ -62,7 +69,8 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float, area: float
         pd.DataFrame(dates | {"value": means.speed, "change_error": change_errors})
     )
     scores = (velocity.v_trend / velocity.v_trend_error).values[trusted]
-    change = change.unless_faint(len(years) > 1 and not np.isfinite(scores).any())
+    is_faint = len(years) > 1 and not np.isfinite(scores).any() and not change.significant
+    change = change.unless_faint(is_faint)
 
     # 3. Compare summer with winter.
     cycle = relative_to_speed(velocity.v_seasonal.values[trusted], speed)
@@ -75,7 +83,8 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float, area: float
         "summer_ratio_error": errors.cycle / winter**2,
     }
     attributes: dict[str, Any] = {k: float(v) for k, v in numbers.items() if np.isfinite(v)}
-    attributes["change"] = change.change + _describe_parts(change.change, scores)
+    attributes[FAINT] = int(is_faint)
+    attributes["change"] = change.change + _describe_parts(change, scores)
     attributes["seasons"] = _describe_cycle(numbers["summer_ratio"], numbers["summer_ratio_error"])
     return with_glacier_speeds(velocity, means.speed, change_errors).assign_attrs(attributes)
 
@@ -86,14 +95,16 @@ def relative_to_speed(values: Any, speed: Any) -> float:
     return float(values[known].sum() / speed[known].sum()) if known.any() else np.nan
 
 
-def _describe_parts(whole: str, scores: Series) -> str:
+def _describe_parts(whole: Change, scores: Series) -> str:
     """Name the ice whose trend differs from that of the `whole` glacier."""
-    parts = {"slowed": np.sum(scores < -3), "sped up": np.sum(scores > 3)}
-    others = [
-        f"{format_percent(count / scores.size)} % of the trusted ice {verb}"
-        for verb, count in parts.items()
-        if count > PARTS * scores.size and not whole.startswith((verb, "not steady"))
-    ]
+    if whole.unsteady:
+        return ""
+    direction = np.sign(whole.trend) if whole.significant else 0
+    others = []
+    for sign, verb in ((-1, "slowed"), (1, "sped up")):
+        count = np.sum(sign * scores > 3)
+        if count > PARTS * scores.size and sign != direction:
+            others.append(f"{format_percent(count / scores.size)} % of the trusted ice {verb}")
     return f". Locally, {' and '.join(others)}" if others else ""
 
 

@@ -16,6 +16,7 @@ from gdiv.maps.flags import flag_pixels, has_flag
 from gdiv.maps.periods import PART_OF_YEAR, PERIODS, name_part_in
 from gdiv.maps.stores import STORE
 from gdiv.maps.summaries import format_dates
+from gdiv.maps.uncertainty import FAINT
 from gdiv.pixels.contrast import merge_bands
 from gdiv.pixels.enlargement import measure_enlargement, without_blocks
 from gdiv.pixels.shifts import (
@@ -128,7 +129,8 @@ def velocity_from_pair(
         is_enough = ground.shift["blocks"] >= MIN_BLOCKS
         notes.append(describe_moving_ground(ground.moving, ground.is_ambiguous, is_enough))
         velocity.attrs["moving_ground"] = ground.moving
-    failure = _describe_failure(ground, is_needed=NO_GROUND not in notes) if ground else ""
+    is_needed = velocity.attrs["registration"] == "stable ground"
+    failure = _describe_failure(ground, is_needed) if ground else ""
     notes += [failure] if failure else []
     is_unregistered = bool(ground and (failure or ground.is_ambiguous))
     has_two_orbits = len(set(cube.orbit.values) - {0}) > 1
@@ -183,7 +185,7 @@ def _solve_mean(cube: xr.Dataset, settings: Settings, max_speed: float | None) -
         store = Path(scratch) / STORE if is_large else None
         stack = solve_cube(cube, settings, max_speed=max_speed, store=store)
         velocity = stack[LAYERS].load()
-    for name in (PERIODS, AVERAGED_AREA, NOISE_AREA, "change", "seasons", "months"):
+    for name in (PERIODS, AVERAGED_AREA, NOISE_AREA, FAINT, "change", "seasons", "months"):
         velocity.attrs.pop(name, None)
     return velocity
 

@@ -16,13 +16,13 @@ from gdiv.pixels.cells import CELL, PATCH, WINDOW
 from gdiv.stack.fitting import CHECK_WINDOW, LAGS, SUPPORT, correlate_in_place
 from gdiv.stack.prior import WEIGHTS
 from gdiv.stack.registration import drift_of_seasons, trend_of
-from gdiv.stack.solver import Solution, System
+from gdiv.stack.solver import STEPS, Solution, System
 
 #: Factor of each term, as a standard deviation. ``bench/fit_errors.py`` fits them to the
 #: differences between disjoint sets of real scenes, to GPS, and to synthetic glaciers.
 FACTORS = {
-    "texture": 4.9,  # what the images leave to the prior; it is large where the texture is faint
-    "misfit": 1.1,  # the step that the images ask for, and that the prior overrules
+    "texture": 5.8,  # what the images leave to the prior; it is large where the texture is faint
+    "misfit": 1.3,  # the step that the images ask for, and that the prior overrules
     "shear": 1.5,  # the change of the velocity per pixel, which no window can follow
     "streaks": 0.59,  # the length of an oblong peak of the correlation, up to a pixel
 }
@@ -38,6 +38,9 @@ class Scales:
     draws: int = 24
     #: Part of the information nearby that damps the misfit of a cell with little of its own.
     damping: float = 0.3
+    #: Power of the prior's weight by which the first two terms fall. Of 0 to 2 in quarters, it has
+    #: the best score on the synthetic glaciers of the fit.
+    roughness: float = 0.75
     #: Relative error of a motion that is too short to separate the layers, or that lies under an
     #: equally strong stationary layer. Set on real rock and forest under a known flow.
     mixed: float = 0.2
@@ -69,7 +72,7 @@ def variance_terms(state: Solution, system: System, rivals: Image) -> Image:
     terms = {"shear": _squared_shear(state), "streaks": streaks}
     # These two are noisy, and their direction predicts nothing. Scenes that ask for a weak prior,
     # as most real ones do, have a rougher flow or errors that they share.
-    roughness = state.stiffness**-0.5
+    roughness = (STEPS.stiffness[0] / state.stiffness) ** ERRORS.roughness
     for name, each in {"texture": _left_to_prior(system), "misfit": _misfit(state, system)}.items():
         terms[name] = roughness * cells.smooth(each.mean(1), WINDOW)[:, None].repeat(2, 1)
     return np.stack([terms[name] for name in FACTORS], dtype=np.float32)

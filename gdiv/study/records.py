@@ -17,7 +17,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Self
 from urllib.parse import urlsplit
 from urllib.request import url2pathname
 from uuid import uuid4
@@ -46,6 +46,18 @@ ADVICE = {"": "save it again", "region": "repeat gdiv region", "gdiv run": "repe
 DAMAGED = "damaged"
 #: Recorded in place of the hash of a draft while it is being written.
 BEGUN = ["begun"]
+
+
+class Fault(str):
+    """Why a `result` cannot be used; all results that were made from it repeat this."""
+
+    result: str
+
+    def __new__(cls, result: str, text: str) -> Self:
+        """Name the result at which a fault begins."""
+        fault = super().__new__(cls, text)
+        fault.result = result
+        return fault
 
 
 class LostInputError(StudyError):
@@ -121,7 +133,8 @@ class ResultFolder:
         def check(name: str) -> str:
             if name not in faults:
                 faults[name] = ""  # a reader may have made two results of each other
-                faults[name] = apply_rule(name, read(name))
+                fault = apply_rule(name, read(name))
+                faults[name] = fault if isinstance(fault, Fault) else Fault(name, fault)
             return faults[name]
 
         def apply_rule(name: str, record: Record) -> str:

@@ -8,8 +8,9 @@ from typing import Any
 from uuid import uuid4
 
 from gdiv.archives.archive import find_items
-from gdiv.archives.archive_stack import UNREADABLE, ArchiveStack
+from gdiv.archives.archive_stack import ArchiveStack
 from gdiv.archives.choose import grid_of_items, most_scenes_of
+from gdiv.archives.stac_items import UNREADABLE
 from gdiv.base.errors import StudyError, listed, require_installed
 from gdiv.base.files import expanding_home, read_record, relative
 from gdiv.base.hashes import hash_values
@@ -265,7 +266,7 @@ class _Step:
     def _has_lost_scenes(self) -> bool:
         if self.number != FIRST or not self._is_remote:
             return False
-        return bool(self.study.open("scenes").reason.astype(str).str.startswith(UNREADABLE).any())
+        return UNREADABLE in list(self.study.open("scenes").get("cause", []))
 
     def bring_up_to_date(self) -> None:
         """Run the notebook if there is a reason, and print that and its time."""

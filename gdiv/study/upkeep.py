@@ -22,6 +22,7 @@ from gdiv.study.records import (
     DESCRIPTION,
     OWNER,
     STORAGE,
+    Fault,
     LostInputError,
     ResultFolder,
     choose_storage,
@@ -62,7 +63,8 @@ def check_study(folder: Path) -> dict[str, str]:
                 results.note(name, record, is_damaged=True)
     # An executed notebook is only behind if a reader has since run it by hand.
     stale = results.find_faults(name for name in records if not name.endswith(".ipynb"))
-    stale |= {name: results.find_changed_module(name) for name in records.keys() - stale.keys()}
+    for name in records.keys() - stale.keys():
+        stale[name] = Fault(name, results.find_changed_module(name))
     return {name: damage or stale.get(name, "") for name, damage in faults.items()}
 
 

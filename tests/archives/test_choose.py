@@ -98,9 +98,9 @@ def make_table(**columns):
 def test_a_season_keeps_some_scenes_if_all_are_classified_as_cloud():
     clear = [0, 0, 0, 0, 0.05, 0.15, 0.3, 0.5, 0.9, 1, 1]
     reasons = find_useless(make_table(clear=clear, season_year=[1] * 5 + [2] * 6), 5)
-    assert "5 clearest" in reasons.pop(5)
-    (reason,) = reasons.values()
-    assert reason.startswith("overcast: 0 %")
+    assert "5 clearest" in reasons.pop(5).reason
+    ((cause, reason),) = reasons.values()
+    assert cause == "cloud" and reason.startswith("overcast: 0 %")
 
 
 def test_bare_scenes_of_one_orbit_come_before_snow_and_other_orbits():

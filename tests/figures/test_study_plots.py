@@ -16,21 +16,13 @@ def list_rows(axis):
     return [names[int(row)] for marks in axis.collections for _, row in marks.get_offsets()]
 
 
-def test_the_timeline_calls_only_cloud_cloud_and_prints_no_label_over_another():
-    reasons = {
-        "not among the 12 clearest scenes of its season": "enough clearer scenes",
-        "not among the 60 scenes of its season with the least cloud cover": "enough clearer scenes",
-        "only 40% of the glacier is clear (70% required)": "cloud",
-        "overcast: 3 % of the glacier is clear": "cloud",
-        "shadow on 45% of the glacier; 55% is clear (70% required)": "shadow",
-        "no data on 45% of the glacier; 55% is clear (70% required)": "no data",
-        "no partner: no other usable scene of orbit 65": "no partner",
-    }
-    dates = pd.date_range("2020-07-01", periods=len(reasons))
-    scenes = pd.DataFrame({"date": dates, "reason": list(reasons)})
+def test_the_timeline_has_a_row_for_each_cause_and_prints_no_label_over_another():
+    causes = ["enough clearer scenes", "cloud", "cloud", "shadow", "no data", "", None]
+    dates = pd.date_range("2020-07-01", periods=len(causes))
+    scenes = pd.DataFrame({"date": dates, "cause": causes})
     figure = plot_timeline(scenes.assign(season_year=2020, verdict="drop"))
     (axis,) = figure.axes
-    assert list_rows(axis) == list(reasons.values())
+    assert list_rows(axis) == [*causes[:-2], "other", "other"]
     figure.draw_without_rendering()
     boxes = [text.get_window_extent() for text in (*axis.get_yticklabels(), *axis.texts)]
     assert all(box.count_overlaps(boxes) == 1 for box in boxes)
@@ -42,7 +34,7 @@ def test_the_timeline_has_one_panel_per_season_and_short_reasons():
             "date": pd.to_datetime(["2020-07-01", "2020-08-01", "2021-07-01", "2021-08-01"]),
             "season_year": [2020, 2020, 2021, 2021],
             "verdict": ["use", "drop", "drop", "drop"],
-            "reason": ["", "snow on 80% of the ground", "could not be read", "a fault"],
+            "cause": ["", "snow", "unreadable", ""],
         }
     )
     axes = plot_timeline(scenes).axes

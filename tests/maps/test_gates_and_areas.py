@@ -11,7 +11,7 @@ from yearly_maps import slowing_channel
 import gdiv
 from gdiv.jobs.output_folder import Replaced, write_outputs
 from gdiv.maps.field import ProductError
-from gdiv.maps.uncertainty import error_of_mean
+from gdiv.maps.uncertainty import Correlation, error_of_mean
 from gdiv.stack.summary import Errors, with_change
 
 GATE = line((0, -450), (0, 450))
@@ -234,6 +234,8 @@ def test_clipping_leaves_the_ice_within_the_clip():
 
 def test_errors_cancel_only_beyond_the_resolution_and_a_tenth_of_their_variance_never():
     assert 0.6 < slowing_channel().gdiv.area_means().v_error[0] < 1
-    assert error_of_mean(np.full(300, 2.0), 10, 200) == pytest.approx(2)
+    assert error_of_mean(np.full(300, 2.0), 10, Correlation(200)) == pytest.approx(2)
     # A square kilometre has 31.8 discs of 100 m, which leave 0.34 beside the common 0.63.
-    assert error_of_mean(np.full((100, 100), 2.0), 10, 100) == pytest.approx(0.72, abs=0.005)
+    assert error_of_mean(np.full((100, 100), 2.0), 10, Correlation(100)) == pytest.approx(
+        0.72, abs=0.005
+    )

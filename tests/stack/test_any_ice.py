@@ -24,8 +24,7 @@ def middle_speed(velocity):
     ("tongue", "tolerance", "max_coverage"),
     [
         (Tongue(half_width=7), 0.3, 0.95),
-        # The factors are fitted to real ice. They state twice the error of this lasting texture.
-        (Tongue(speed=0.35, life=20, summers=8, scenes=3, snow=0), 0.25, 0.98),
+        (Tongue(speed=0.35, life=20, summers=8, scenes=3, snow=0), 0.25, 0.95),
         (Tongue(speed=90, half_width=45, life=0.2, summers=2, scenes=10, snow=0), 0.15, 0.95),
         (Tongue(speed=1.6, half_width=15, pixel=30, scenes=4), 0.3, 0.95),
     ],
