@@ -262,15 +262,24 @@ def with_crs(dataset: xr.Dataset, crs: int | str, name: str = GRID_MAPPING) -> x
 
     Velocity components that do not state their axes yet get this CRS as `AXES_CRS`.
     """
-    # rioxarray gets no pixels: it would copy them, and keep the copies in reference cycles.
-    empty = dataset.isel({dimension: slice(0) for dimension in dataset.dims}).copy(deep=True)
+    # rioxarray is slow for each variable, so one map stands for all with the same dimensions.
+    maps = {key: dataset.variables[key].dims for key in dataset if dataset.variables[key].ndim > 1}
+    examples = {dimensions: key for key, dimensions in reversed(maps.items())}
+    empty = dataset.drop_vars(maps.keys() - set(examples.values()))
+    # It gets no pixels: it would copy them, and keep the copies in reference cycles.
+    empty = empty.isel({dimension: slice(0) for dimension in dataset.dims}).copy(deep=True)
     empty = empty.rio.write_crs(crs, grid_mapping_name=name).rio.write_grid_mapping(name)
     # CF-1.8 has no 64-bit integers.
     georeferenced = dataset.copy().assign_coords({name: empty[name].variable.astype("int32")})
     for key, variable in georeferenced.variables.items():
-        variable.attrs, variable.encoding = empty[key].attrs, empty[key].encoding
+        if key in empty.variables:
+            own = empty.variables[key]
+            variable.attrs, variable.encoding = own.attrs, own.encoding
+        elif empty.variables[examples[variable.dims]].encoding.get("grid_mapping") == name:
+            variable.attrs.pop("grid_mapping", None)
+            variable.encoding = variable.encoding | {"grid_mapping": name}
         if COMPONENT_NAME.fullmatch(str(key)) and AXES_CRS not in variable.attrs:
-            variable.attrs[AXES_CRS] = _shorten_crs(empty[name].attrs["crs_wkt"])
+            variable.attrs[AXES_CRS] = _shorten_crs(empty.variables[name].attrs["crs_wkt"])
     georeferenced.attrs, georeferenced.encoding = empty.attrs, empty.encoding
     return georeferenced
 

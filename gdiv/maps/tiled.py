@@ -61,11 +61,12 @@ def blank_like(velocity: xr.Dataset, y: Series, x: Series, full: Any = np.full) 
     """Make a velocity without ice on other pixels; `full` makes its arrays."""
     axes = {"y": ("y", y, velocity.y.attrs), "x": ("x", x, velocity.x.attrs)}
     blank = velocity.drop_dims(list(axes)).assign_coords(axes)
+    maps = {}
     for name in list_maps(velocity):
         layer = velocity[name]
         values = full((*layer.shape[:-2], len(y), len(x)), blank_of(layer), dtype=layer.dtype)
-        blank[name] = xr.Variable(layer.dims, values, layer.attrs, layer.encoding)
-    return blank
+        maps[name] = xr.Variable(layer.dims, values, layer.attrs, layer.encoding)
+    return blank.assign(maps)
 
 
 def write_tiles(tiles: Iterable[Tile], y: Series, x: Series, path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Correlate the patches of pairs at many displacements, and choose a smooth field of them."""
+"""Correlate the patches of pairs at many displacements."""
 
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -8,12 +8,11 @@ from typing import Any
 
 import cv2
 import numpy as np
-from scipy import sparse
 
 from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import PATCH, Numbers, number_cells, pool
-from gdiv.pixels.compilation import compile_kernel, f32, inline_kernel
+from gdiv.pixels.compilation import f32
 from gdiv.pixels.contrast import VARIANCE
 from gdiv.pixels.tracing import (
     LANES,
@@ -272,14 +271,25 @@ def _interpolate_down(half: Array, starts: Array, taps: Array) -> Iterator[tuple
 def add_neighbours(volume: Image, numbers: Numbers) -> Image:
     """Add to each patch its eight neighbours, which widens its window."""
     padded = np.pad(numbers, 1, constant_values=-1)
-    around = np.lib.stride_tricks.sliding_window_view(padded, (3, 3))[numbers >= 0]
-    own, y, x = np.nonzero(around >= 0)
+    around = np.lib.stride_tricks.sliding_window_view(padded, (3, 3))[numbers >= 0].reshape(-1, 9)
     taps = np.array([NEIGHBOUR, 1, NEIGHBOUR], np.float32)
-    matrix = sparse.csr_array((taps[y] * taps[x], (own, around[own, y, x])))
+    weights = np.outer(taps, taps).ravel() * (around >= 0)
+    around = around.clip(0)
     flat = volume.reshape(len(volume), -1)
     widened = np.empty_like(flat)
-    in_slabs(lambda slab: np.copyto(widened[slab], matrix[slab] @ flat), volume)
+    in_slabs(lambda slab: _add_rows(flat, around[slab], weights[slab], widened[slab]), volume)
     return widened.reshape(volume.shape)
+
+
+@traced_kernel
+def _add_rows(rows: Array, chosen: Array, weights: Array, out: Array) -> None:
+    """Fill each row of `out` with the weighted sum of its nine `chosen` rows."""
+    size = rows.shape[1]
+    for row in traced_range(0, out.shape[0]):
+        starts = [chosen[row, n] * size for n in range(9)]
+        own = [weights[row, n] for n in range(9)]
+        for k, lanes in in_vectors(size):
+            store(out, row * size + k, dot(own, (load(rows, at + k, lanes) for at in starts)))
 
 
 def in_slabs(function: Callable[[slice], None], volume: Image) -> None:
@@ -302,66 +312,3 @@ def find_peaks(volume: Image) -> tuple[Image, Image]:
         shift.append(whole - side // 2 + np.clip(part, -0.5, 0.5))
     height = top - flat.mean((1, 2))
     return np.stack(shift, -1).reshape(*volume.shape[:-2], 2), height.reshape(volume.shape[:-2])
-
-
-def sum_along_paths(cost: Image, numbers: Numbers, step: f32, jump: f32) -> Image:
-    """Match semi-globally in eight directions (Hirschmüller 2008), with a truncated L1 penalty."""
-    costs = np.ascontiguousarray(cost).reshape(len(cost), -1)
-
-    def follow(sign: int) -> Image:
-        total = np.zeros_like(costs)
-        ordered = numbers[::sign, ::sign].copy()
-        for down, right in ((0, 1), (1, 0), (1, 1), (1, -1)):
-            _follow(costs, ordered, cost.shape[1], down, right, step, jump, total)
-        return total
-
-    forward, backward = in_parallel(follow, [1, -1])
-    return np.add(forward, backward, out=forward).reshape(cost.shape)
-
-
-@compile_kernel
-def _follow(
-    costs: Image,
-    numbers: Numbers,
-    side: int,
-    down: int,
-    right: int,
-    step: f32,
-    jump: f32,
-    total: Image,
-) -> None:
-    """Add the lowest cost of a path that reaches each patch and candidate from one direction."""
-    rows, columns = numbers.shape
-    paths = np.zeros((2, columns, side * side), np.float32)  # of two rows of patches
-    for y in range(rows):
-        for x in range(columns):
-            patch = numbers[y, x]
-            if patch < 0:
-                continue
-            before = paths[(y - down) % 2, (x - right) % columns]
-            lowest, limit = f32(0), f32(0)
-            if y >= down and 0 <= x - right < columns and numbers[y - down, x - right] >= 0:
-                table = before.reshape(side, side)
-                _spread(table, step)
-                lowest, limit = _spread(table.T, step), jump
-            for k in range(side * side):
-                path = costs[patch, k] + min(max(before[k] - lowest, f32(0)), limit)
-                paths[y % 2, x, k] = path
-                total[patch, k] += path
-
-
-@inline_kernel
-def _spread(table: Image, step: f32) -> f32:
-    """Let each row be reached from the others for a `step` per row, in place; give the minimum."""
-    side = len(table)
-    for row in range(side - 1):
-        source, target = table[row], table[row + 1]
-        for k in range(side):
-            target[k] = min(target[k], source[k] + step)
-    lowest = table[0].min()
-    for row in range(side - 1, 0, -1):
-        source, target = table[row], table[row - 1]
-        for k in range(side):
-            target[k] = min(target[k], source[k] + step)
-            lowest = min(lowest, source[k])
-    return lowest

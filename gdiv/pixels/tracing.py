@@ -93,7 +93,7 @@ class Value:
 
 
 class Variable(Value):
-    """A value that loops and branches may change, by ``+=``."""
+    """A value that loops and branches may change."""
 
     def __init__(self, initial: Number) -> None:
         self._place = cgutils.alloca_once_value(BUILDER.get(), *promote(initial))
@@ -103,8 +103,12 @@ class Variable(Value):
         """The present value in LLVM."""
         return BUILDER.get().load(self._place)
 
+    def assign(self, value: Number) -> None:
+        """Replace the value."""
+        BUILDER.get().store(convert(value, self._place.allocated_type), self._place)
+
     def __iadd__(self, other: Number) -> Self:
-        BUILDER.get().store(convert(self + other, self._place.allocated_type), self._place)
+        self.assign(self + other)
         return self
 
 
@@ -373,3 +377,15 @@ def sum_each(registers: Sequence[Value]) -> Value:
         pairs = {n: (folded[n], folded[n + distance]) for n in folded if not n & distance}
         folded = {n: shuffle(*pair, kept) + shuffle(*pair, swapped) for n, pair in pairs.items()}
     return folded[0]
+
+
+def transpose(registers: Sequence[Value]) -> list[Value]:
+    """Transpose eight registers, by swapping blocks of one, two and four lanes."""
+    rows = list(registers)
+    for distance in (1, 2, 4):
+        upper = [(n ^ distance) + REGISTER if n & distance else n for n in range(REGISTER)]
+        lower = [n ^ distance for n in upper]
+        for first in (n for n in range(REGISTER) if not n & distance):
+            pair = rows[first], rows[first + distance]
+            rows[first], rows[first + distance] = shuffle(*pair, upper), shuffle(*pair, lower)
+    return rows

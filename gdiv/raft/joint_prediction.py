@@ -161,7 +161,7 @@ def _read_block(network: JointRaft, periods: Periods, block: Block) -> _Reading:
     found, taught = (float((each * label)[:, tested].sum()) for each in (flow, label))
 
     # As in the stack, a vector is the mean over the path of the ice that starts at its pixel.
-    corner, interval = np.zeros((2, 1, 1), np.float32), np.float32(lesson.interval)
+    corner, interval = np.zeros(2, np.float32), np.float32(lesson.interval)
     own, given = (
         along_paths(each / interval, ice, periods.travel, periods.longest, corner)
         for each in (flow, label)

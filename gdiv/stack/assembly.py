@@ -20,7 +20,7 @@ from gdiv.maps.flags import GCOS_THRESHOLD, HALF, flag_pixels, is_trusted
 from gdiv.maps.stores import layer_attributes
 from gdiv.maps.uncertainty import fit_trend, middle_years, speed_error
 from gdiv.maps.years import with_years
-from gdiv.pixels.arrays import Image, Mask, Window, overlap, pixel_grid, shape_of, whole_of, within
+from gdiv.pixels.arrays import Image, Mask, Window, overlap, shape_of, whole_of, within
 from gdiv.pixels.cells import CELL, GROUND, ICE, Numbers, spread
 from gdiv.stack.averaging import Periods
 from gdiv.stack.blocks import Blocks
@@ -126,8 +126,8 @@ class Blend:
                 if is_length:
                     pixels *= block.findings.factor
                 known = np.isfinite(pixels)
-                total[zone.target] += zone.fade * np.where(known, pixels, 0)
-                weights[zone.target] += zone.fade * known
+                np.add.at(total, zone.target, zone.fade * np.where(known, pixels, 0))
+                np.add.at(weights, zone.target, zone.fade * known)
         with np.errstate(invalid="ignore"):
             return (total / weights).reshape(self._shape)
 
@@ -188,6 +188,8 @@ UNCERTAIN = 0.25
 MISPLACED = 1 / 3
 #: Longest step along a path, pixels, and the most steps. An icefall is only a few steps long.
 PATH_STEP, MAX_PATH_STEPS = 12, 8
+#: Places in each line of the map that OpenCV samples.
+REMAP_WIDTH = 4096
 RESOLUTION = {"units": "m", "long_name": "wavelength of which half the amplitude is kept"}
 CHANGE_ERROR = {"units": "meter/year", "long_name": "uncertainty that the years do not share"}
 #: Units and meaning of each rate.
@@ -217,7 +219,7 @@ class Surface:
         scale = _read(cube.map_scale, window) if "map_scale" in cube.coords else 1
         #: Size of each pixel on the ground.
         self.metres = np.broadcast_to(spacing / scale, self.ice.shape).astype(np.float32)
-        self.corner = np.array([window[1].start, window[0].start], np.float32)[:, None, None]
+        self.corner = np.array([window[1].start, window[0].start], np.float32)
         self._slope = None
         if "elevation" in cube:
             reach = math.ceil(TRUNCATION * SLOPE_WINDOW / spacing) + 1
@@ -230,7 +232,8 @@ class Surface:
         right, down, *errors = along_paths(maps, self.ice, travel, longest, self.corner)
         hidden = motion.missing | (motion.filled & (not fill))
         scale = np.where(hidden, np.float32(np.nan), self.metres)
-        shear = np.hypot(*np.gradient(np.where(self.ice, motion.velocity, 0), axis=(1, 2)))
+        along_y, along_x = np.gradient(np.where(self.ice, motion.velocity, 0), axis=(1, 2))
+        shear = np.sqrt(along_x**2 + along_y**2)
         sigma = np.maximum(errors, MISPLACED * np.nan_to_num(shear) * self.ice)
         layers = {"vx": right, "vy": -down, "vx_error": sigma[0], "vy_error": sigma[1]}
         velocity = xr.Dataset({name: (YX, scale * values) for name, values in layers.items()})
@@ -265,22 +268,32 @@ def along_paths(maps: Image, ice: Mask, travel: float, longest: float, corner: I
 
     The first two maps are the velocity. No path is longer than `longest` pixels in `travel` years.
     """
-    field = np.where(ice, maps, np.float32(np.nan))
-    known = np.isfinite(field)
-    channels = np.dstack(list(field))
+    channels = np.dstack(list(np.where(ice, maps, np.float32(np.nan))))
+    rows, columns = np.nonzero(ice)
+    values = channels[rows, columns]
+    known = np.isfinite(values)
     # Positions count from the corner of the whole grid, so that every window rounds them alike.
-    places = corner + pixel_grid((ice.shape[0], ice.shape[1]), np.float32)
+    places = corner + np.column_stack([columns, rows]).astype(np.float32)
     steps = int(np.clip(math.ceil(longest / PATH_STEP), 1, MAX_PATH_STEPS))
-    years, total = np.float32(travel / steps), np.zeros_like(maps)
+    years, total = np.float32(travel / steps), np.zeros_like(values)
     for _ in range(steps):
         for _ in range(2):  # the place halfway depends on the velocity there
-            x, y = years / 2 * np.where(known[:2], maps[:2], 0) + places - corner
-            sampled = cv2.remap(channels, x, y, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
-            halfway = np.moveaxis(sampled, -1, 0)
-            maps = np.where(known & np.isfinite(halfway), halfway, maps)
-        places = places + years * np.where(known[:2], maps[:2], 0)
-        total += maps
-    return total / steps
+            ahead = years / 2 * np.where(known, values, 0)[:, :2]
+            halfway = _sample(channels, ahead + places - corner)
+            values = np.where(known & np.isfinite(halfway), halfway, values)
+        places = places + years * np.where(known, values, 0)[:, :2]
+        total += values
+    averaged = maps.copy()
+    averaged[:, rows, columns] = total.T / steps
+    return averaged
+
+
+def _sample(channels: Image, places: Image) -> Image:
+    """Interpolate an image (H, W, channels) at some places (places, 2)."""
+    # OpenCV takes the places as an image, of a limited width.
+    lines = np.resize(places, (len(places) // REMAP_WIDTH + 1, REMAP_WIDTH, 2))
+    sampled = cv2.remap(channels, lines, None, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
+    return np.asarray(sampled, np.float32).reshape(-1, channels.shape[2])[: len(places)]
 
 
 class Layers:

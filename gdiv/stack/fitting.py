@@ -168,7 +168,7 @@ class Stack:
 
         @lru_cache(maxsize=4)
         def mean_without(seasons: tuple[int, ...]) -> Source:
-            return Source(*registered.mean_and_spline(seasons))
+            return Source(registered.mean_without(*seasons), registered.spline_without(*seasons))
 
         def fit(pair: Pair) -> tuple[Pair, Fit]:
             first = registered.images[pair.first]

@@ -2,7 +2,8 @@
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
-from functools import cached_property, partial
+from functools import cached_property, partial, reduce
+from itertools import compress
 from typing import NamedTuple
 
 import cv2
@@ -11,6 +12,7 @@ import numpy as np
 from gdiv.base.parallel import in_parallel
 from gdiv.pixels.arrays import Image, Integers, Mask, Series
 from gdiv.pixels.cells import coarsen, distance_from
+from gdiv.pixels.compilation import exact_kernel, f32
 from gdiv.pixels.contrast import (
     LIMIT,
     MIN_VALID,
@@ -26,8 +28,6 @@ from gdiv.pixels.splines import spline_coefficients
 DETAIL = 1.2
 #: Width of the ground around the ice that is used, pixels.
 SURROUNDINGS = 40
-#: Means of seasons that stay in memory: all that the pairs of four summers need.
-KEPT_MEANS = 7
 #: Step between the pixels of which a median is taken.
 THINNING = 11
 
@@ -56,6 +56,38 @@ class Brightness(NamedTuple):
         )
 
 
+class SeasonSums:
+    """The sum of the `kept` images of each season; the others count as zero."""
+
+    def __init__(self, images: list[Image], seasons: Integers, kept: Mask) -> None:
+        self._seasons = seasons
+        self._zero = np.zeros_like(images[0])
+        self._sums = {}
+        for season in np.unique(seasons).tolist():
+            own = list(compress(images, kept & (seasons == season)))
+            self._sums[season] = reduce(np.add, own or [self._zero])  # one image is not copied
+        self._total = reduce(np.add, self._sums.values())
+
+    def mean_without(self, seasons: tuple[int, ...]) -> Image:
+        """Average the images of all other seasons; zero without any."""
+        count = np.isin(self._seasons, seasons, invert=True).sum()
+        if not count:
+            return self._zero
+        first, *others = (self._sums[season] for season in set(seasons))
+        second = reduce(np.add, others or [self._zero])
+        mean = np.empty(self._total.shape, np.float32)
+        _subtract_and_divide(self._total, first, second, f32(count), mean)
+        return mean
+
+
+@exact_kernel
+def _subtract_and_divide(total: Image, first: Image, second: Image, count: f32, out: Image) -> None:
+    """Take one pass through the memory, where NumPy would take three."""
+    for y in range(out.shape[0]):
+        for x in range(out.shape[1]):
+            out[y, x] = (total[y, x] - (first[y, x] + second[y, x])) / count
+
+
 @dataclass(frozen=True)
 class Scenes:
     """Scenes on one grid, in order of time."""
@@ -79,12 +111,16 @@ class Scenes:
         return np.asarray(self.images.any(0))
 
     @cached_property
-    def _sums(self) -> dict[int, Image]:
-        return {n: self.images[self.seasons == n].sum(0) for n in np.unique(self.seasons).tolist()}
+    def _kept(self) -> Mask:
+        return np.ones(len(self.seasons), bool)
 
     @cached_property
-    def _total(self) -> Image:
-        return np.sum(list(self._sums.values()), 0)
+    def _sums(self) -> SeasonSums:
+        return SeasonSums(list(self.images), self.seasons, self._kept)
+
+    @cached_property
+    def _spline_sums(self) -> SeasonSums:
+        return SeasonSums(self.splines, self.seasons, self._kept)
 
     def give_up(self) -> Image:
         """Hand over the memory of the images. Any later use of these scenes is an error."""
@@ -95,30 +131,16 @@ class Scenes:
     def averaging(self, kept: Mask) -> "Scenes":
         """Leave all other scenes out of the means, without a copy of any image."""
         scenes = replace(self)
-        sums = {n: self.images[kept & (self.seasons == n)].sum(0) for n in self._sums}
-        vars(scenes).update(_sums=sums, splines=self.splines)
+        vars(scenes).update(_kept=kept, splines=self.splines)
         return scenes
 
     def mean_without(self, *seasons: int) -> Image:
         """Average the scenes of all other seasons, in which only the stationary layer adds up."""
-        count = np.isin(self.seasons, seasons, invert=True).sum()
-        if not count:
-            return np.zeros_like(self._total)
-        return (self._total - sum(self._sums[n] for n in set(seasons))) / np.float32(count)
+        return self._sums.mean_without(seasons)
 
-    @cached_property
-    def _means(self) -> dict[tuple[int, ...], tuple[Image, Image]]:
-        return {}
-
-    def mean_and_spline(self, without: tuple[int, ...]) -> tuple[Image, Image]:
-        """Return `mean_without` some seasons, and its spline; the first few are kept."""
-        if without in self._means:
-            return self._means[without]
-        mean = self.mean_without(*without)
-        result = mean, spline_coefficients(mean)
-        if len(self._means) < KEPT_MEANS:
-            self._means[without] = result
-        return result
+    def spline_without(self, *seasons: int) -> Image:
+        """Compute the spline of `mean_without`, as the mean of the splines."""
+        return self._spline_sums.mean_without(seasons)
 
 
 def prepare_scenes(given: Brightness, neighbours: Mask | bool = False) -> Scenes:

@@ -17,7 +17,8 @@ from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL, PATCH, blur, number_cells, pool
 from gdiv.pixels.compilation import f32
 from gdiv.pixels.contrast import VARIANCE
-from gdiv.pixels.correlation import Correlator, in_slabs, sum_along_paths
+from gdiv.pixels.correlation import Correlator, in_slabs
+from gdiv.pixels.semi_global import sum_along_paths
 from gdiv.stack.pairing import ANNUAL, Pairs, at_most, typical_interval
 from gdiv.stack.scene_contrast import Scenes
 
@@ -114,9 +115,15 @@ class Searcher:
         count = max(round(fastest * typical_interval(pairs)), 6)
         speeds = np.linspace(-fastest, fastest, 2 * count + 1)
         scores = self._scores(pairs, speeds).reshape(-1, len(speeds) ** 2)
-        scores -= scores[:, ::-1].clip(0)
-        down, right = np.divmod(scores.argmax(1), len(speeds))
-        return self._on_grid(np.stack([speeds[right], speeds[down]], -1), scores.max(1))
+
+        def subtract_reverse(slab: slice) -> None:
+            scores[slab] -= np.maximum(scores[slab, ::-1], 0)
+
+        in_slabs(subtract_reverse, scores)
+        best = scores.argmax(1)
+        down, right = np.divmod(best, len(speeds))
+        velocity = np.stack([speeds[right], speeds[down]], -1)
+        return self._on_grid(velocity, scores[np.arange(len(best)), best])
 
     def correlate(self, pairs: Pairs, speeds: Series) -> Image:
         """Sum the correlations of pairs that all lie within seasons, or all between them."""

@@ -11,6 +11,7 @@ from scipy.interpolate import CubicSpline
 from gdiv.pixels import correlation, tracing as vectors
 from gdiv.pixels.cells import PATCH, number_cells
 from gdiv.pixels.contrast import VARIANCE
+from gdiv.pixels.semi_global import sum_along_paths
 from gdiv.pixels.textures import fractal_texture
 from gdiv.pixels.tracing import traced_kernel
 
@@ -64,7 +65,7 @@ def test_the_sums_along_a_row_are_those_of_dynamic_programming():
     flat = cost.reshape(5, -1)
     expected = along(flat) + along(flat[::-1])[::-1] + 6 * flat
     numbers = number_cells(np.ones((1, 5), bool))
-    found = correlation.sum_along_paths(cost, numbers, np.float32(1.5), np.float32(4))
+    found = sum_along_paths(cost, numbers, np.float32(1.5), np.float32(4))
     np.testing.assert_allclose(found.reshape(5, -1), expected, rtol=1e-5)
 
 

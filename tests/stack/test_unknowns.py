@@ -97,7 +97,7 @@ def test_a_vector_is_the_mean_velocity_along_a_path_through_an_icefall():
     for _ in range(1000):
         ends = ends + speed(ends) / 1000
     field = np.float32([speed(COLUMNS), 0 * COLUMNS])
-    found = along_paths(field, ICE, 1.0, 65.0, np.zeros((2, 1, 1), np.float32))
+    found = along_paths(field, ICE, 1.0, 65.0, np.zeros(2, np.float32))
     np.testing.assert_allclose(found[0, 72, :120], (ends - COLUMNS)[72, :120], rtol=0.03)
 
 
