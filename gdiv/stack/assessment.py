@@ -233,7 +233,7 @@ def _find_creep(state: Solution, summers: Scenes, patches: Mask, year: Pair) -> 
 
 
 #: Part of the ice without a flag below which a map shows no usable motion. Six real stacks that
-#: show none have 0.0 %, and synthetic streaks up to 4 %. The snowy Fee Glacier has 9 %.
+#: show none have 0.0 %, and synthetic streaks up to 4 %. The snowy Fee Glacier has 8 %.
 USABLE = 0.05
 
 

@@ -85,6 +85,15 @@ class Event(NamedTuple):
         return int(self.measured.sum())
 
 
+def may_be_parallax(displacement: Image, usual_speed: Image | float) -> Mask:
+    """Find the displacements (cells, 2) in pixels that another terrain model could give.
+
+    A slope that usually rests does not thin as a glacier does, so its displacement is a slip.
+    """
+    is_small = np.hypot(*(displacement / EVENTS.parallax).T) < 1
+    return is_small & (usual_speed > EVENTS.undirected)
+
+
 def find_events(state: Solution, limit: float) -> dict[Span, Event]:
     """Search all summers and years up to a speed; return those with an event."""
     if np.unique(state.registered.seasons).size < 2:
@@ -203,22 +212,18 @@ class _Search:
         trust = (5 * cells.smooth(measured, AROUND)[:, None]).clip(0, 1)
         extra += (flagged & ~standing)[:, None] * (trust * around + (1 - trust) * summers)
         own, unseen = self._errors(np.hypot(*extra.T), typical_interval(pairs))
-        if is_year and not known.any() and self._may_be_parallax(extra, measured, pairs[0]):
+        if is_year and not known.any() and self._is_displaced(extra, measured, pairs[0]):
             flagged |= measured
             return Event(0 * extra, flagged * unseen, known, flagged, is_displaced=True)
         return Event(extra, measured * own + flagged * unseen, measured, flagged)
 
-    def _may_be_parallax(self, extra: Image, measured: Mask, year: Pair) -> bool:
-        """Check that another terrain model could give nearly all of an event on flowing ice.
-
-        A slope that usually rests does not thin as a glacier does, so its event is a slip.
-        """
+    def _is_displaced(self, extra: Image, measured: Mask, year: Pair) -> bool:
+        """Check that parallax could give nine tenths of the event of a year."""
         if not measured.any():
             return False
         spans = find_spans(self._scenes.seasons, False)
         usual = np.median([np.hypot(*self._state.velocity_in(n)[measured].T) for n in spans])
-        sizes = np.hypot(*(extra[measured] * year.interval / EVENTS.parallax).T)
-        return bool(usual > EVENTS.undirected and np.quantile(sizes, 0.9) < 1)
+        return bool(may_be_parallax(extra[measured] * year.interval, float(usual)).mean() > 0.9)
 
     def _widen(self, extra: Image, known: Mask) -> Image:
         """Continue a velocity beyond the cells in which it is known, along the profile."""

@@ -11,7 +11,7 @@ import numpy as np
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL
 from gdiv.stack.assessment import STAYING
-from gdiv.stack.events import EVENTS, Event
+from gdiv.stack.events import Event, may_be_parallax
 from gdiv.stack.fitting import CHECK_WINDOW, WINDOW_AREA, Support
 from gdiv.stack.pairing import Pairs
 from gdiv.stack.seasons import Kind, Span
@@ -179,11 +179,9 @@ class _Periods:
         # On fast ice, an event of a pixel or two only corrects the speed factor.
         by_event = event.measured & (departure > SURGE_EVENT * median_speed)
 
-        # A small displacement may come from another terrain model, unless it lies within one
-        # summer, or the ice usually rests and has slipped.
+        # The scenes of one summer share their terrain model.
         first, last = span
-        is_motion = (departure * (last - first) > EVENTS.parallax[0]) | (first == last)
-        is_motion |= median_speed < EVENTS.undirected
+        is_motion = ~may_be_parallax(difference * (last - first), median_speed) | (first == last)
         is_supported = self._support.fitted > CLEAR_SCORE
         by_factor = self._is_unusual(factor) & is_motion & is_supported
 
