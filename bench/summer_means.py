@@ -18,10 +18,11 @@ from gdiv.pixels.cells import WINDOW
 from gdiv.pixels.contrast import Neighbourhoods
 from gdiv.pixels.matching import warp_back
 from gdiv.scenes.own_cube import restore_order, standardise_cube
+from gdiv.stack.drift import visible_ground
 from gdiv.stack.one_block import Problem, prepare_block, to_contrast
 from gdiv.stack.pairing import choose_pairs
 from gdiv.stack.product import describe_problem
-from gdiv.stack.registration import find_registration, visible_ground
+from gdiv.stack.registration import find_registration
 from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.summer_textures import BLANK
 

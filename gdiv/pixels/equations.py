@@ -26,6 +26,11 @@ class Equations:
         """Make equations without information."""
         return cls(np.zeros((*shape, 5), dtype))
 
+    @classmethod
+    def isotropic(cls, solution: Any, precision: float) -> Self:
+        """Make the equations of one vector whose components have the same precision."""
+        return cls(precision * np.array([1, 0, 1, *solution]))
+
     @property
     def matrix(self) -> Any:
         """Left side, ``(..., 2, 2)``."""

@@ -10,7 +10,7 @@ The files act in this order:
 2. `one_block.py` runs the stages of the method, which are in:
 
    - `covers.py`, `pairing.py`, `seasons.py`, `scene_contrast.py`: the scenes and their pairs;
-   - `registration.py`: the shift of each scene, and the false motion of each orbit;
+   - `registration.py`, `drift.py`: the shift of each scene, and the false motion of each orbit;
    - `search.py`, `reach.py`: the velocity from which the solver starts;
    - `solver.py`: Gauss-Newton steps, on the fit of one pair (`two_layers.py`), the weights of all
      pairs (`fitting.py`), the prior (`prior.py`) and the change in time (`speed_in_time.py`);
@@ -20,7 +20,8 @@ The files act in this order:
 3. `averaging.py` and `assembly.py` join the blocks into maps in m/yr. `verdict.py` and `summary.py`
    state the result in words, and `summer_textures.py` averages the summers for the report.
 
-Within a block, velocities are in pixels per year, to the right and down.
+The manual's page ends with the terms that these files use, such as cell, patch, main pairs and
+support. Within a block, velocities are in pixels per year, to the right and down.
 """
 
 __all__ = ["STACK"]

@@ -95,7 +95,9 @@ def rival_errors(
     squares = (steps - right) ** 2, (steps[:, None] - down) ** 2
     is_own = squares[0] + squares[1] <= RIVALS.apart**2 + shear
 
-    # 2. Weigh each candidate by how far it exceeds both that peak and chance.
+    # 2. Weigh each candidate by the margin with which it passes two tests. Its score must come
+    # within a part `lower` of that peak. It must also exceed by `chance` what the reverse velocity
+    # scores beyond the reverse of that peak. Weights that sum to less than `chance` count little.
     scores = main + short
     own, peak = ((each * is_own).max((1, 2), keepdims=True) for each in (scores, main))
     reverse = scores[:, ::-1, ::-1]

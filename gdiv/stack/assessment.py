@@ -32,11 +32,11 @@ from gdiv.stack.scene_contrast import Brightness, Scenes, add_by_season
 from gdiv.stack.search import SEARCH, Searcher
 from gdiv.stack.seasons import ENOUGH_SEASONS, Span
 from gdiv.stack.solver import Solution, System
-from gdiv.stack.two_layers import STILL_X
+from gdiv.stack.two_layers import OF_CELLS
 from gdiv.stack.variances import (
     add_terms,
-    drift_error,
     find_resolution,
+    largest_drift,
     layer_variance,
     margin_variance,
     may_be_misplaced,
@@ -86,8 +86,8 @@ def cross_validate(state: Solution, reach: Reach) -> Check:
     """Let each scene judge a motion that was found without it; two scenes judge the solution.
 
     The search is repeated without each fold of scenes, which then compare its result with the
-    reverse. Chance is measured by the pairs that favour the reverse, and by a decoy motion across
-    the flow.
+    reverse, in the pairs that predict one of them. Chance is measured by the pairs that favour the
+    reverse, and by a decoy motion across the flow.
     """
     stack, cells = state.stack, state.stack.cells
     reach = _carrying(state, reach)
@@ -139,7 +139,7 @@ def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
 
 
 @dataclass(frozen=True)
-class Staying:
+class StillIce:
     """Limits of ice that stays in place."""
 
     motion: float = 0.5  # below which ice counts as still, pixels in its pairs
@@ -148,7 +148,7 @@ class Staying:
     bridge: int = 3  # most summers between two that stand in for a snowy one between them
 
 
-STAYING = Staying()
+STILL_ICE = StillIce()
 #: Shifts around the place of still ice at which two summers are compared, pixels.
 NEAR = np.arange(-2.0, 3.0)
 
@@ -191,9 +191,9 @@ def measure_stillness(given: Brightness, state: Solution, stationary: Mask) -> S
     # 3. Each year must lie between two summers that match in place.
     stays = np.zeros((len(years), cells.count), bool)
     for first, last in combinations(range(len(summers.years)), 2):
-        if last - first <= STAYING.bridge:
+        if last - first <= STILL_ICE.bridge:
             correlation = correlate_in_place(cells, summers, [_pair_of(summers, first, last)])
-            stays[first:last] |= correlation > STAYING.lasts
+            stays[first:last] |= correlation > STILL_ICE.lasts
     if (stationary & stays.all(0))[cells.ice].mean() <= HALF:
         return Stillness(False)
 
@@ -209,11 +209,11 @@ def _pair_of(summers: Scenes, first: int, last: int) -> Pair:
 def _slips(state: Solution, searcher: Searcher, year: Pair, creep: Image, stationary: Mask) -> bool:
     """Check whether a whole window of the ice fits a motion far better than its reverse."""
     cells = state.stack.cells
-    found = searcher.coarse_search([year], STAYING.reach / year.interval)
+    found = searcher.coarse_search([year], STILL_ICE.reach / year.interval)
     velocity, score = (to_cells(each, searcher.patches, cells) for each in found)
     # Against its reverse, any motion within the peak around zero seems to be over a pixel long.
     is_far = np.hypot(*velocity.T) * year.interval > SEARCH.distinct
-    has_moved = is_far | (np.hypot(*creep.T) * year.interval > STAYING.motion)
+    has_moved = is_far | (np.hypot(*creep.T) * year.interval > STILL_ICE.motion)
     is_certain = stationary & has_moved & (score > SUPPORT.certain)
     areas = CELL**2 * np.bincount(cells.label_regions(is_certain))[1:]
     return bool((areas > WINDOW_AREA).any())
@@ -228,7 +228,7 @@ def _find_creep(state: Solution, summers: Scenes, patches: Mask, year: Pair) -> 
     cells = state.stack.cells
     found = to_cells(grid, patches, cells)
     motion = cells.smooth(found[:, :2], 2 * WINDOW, found[:, 2].clip(0) ** 2)
-    has_peak = correlate_in_place(cells, summers, [year]) > STAYING.lasts
+    has_peak = correlate_in_place(cells, summers, [year]) > STILL_ICE.lasts
     return motion * has_peak[:, None] / year.interval
 
 
@@ -312,12 +312,12 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
 
     # 1. Ice is stationary if it is too slow to measure, but keeps its texture.
     middle = np.hypot(*state.velocity.T) / state.prior.valley.profile
-    unseen = STAYING.motion / np.maximum(interval, stack.interval)
-    slowest = np.maximum(unseen, FLAGGING.drifts * drift_error(state))
+    unseen = STILL_ICE.motion / np.maximum(interval, stack.interval)
+    slowest = np.maximum(unseen, FLAGGING.drifts * largest_drift(state))
     is_slow = cells.ice & (middle < slowest)
     is_slow |= cells.ice & may_be_misplaced(state)
     staying = correlate_in_place(cells, state.registered, stack.main)
-    stationary = is_slow & (staying > STAYING.lasts)
+    stationary = is_slow & (staying > STILL_ICE.lasts)
 
     # 2. It is measured if the scenes confirm its motion and no other, and that motion is ice flow.
     variance = add_terms(measures.terms) + margin_variance(state)
@@ -339,9 +339,9 @@ def assess(given: Brightness, state: Solution, measures: Measures, check: Check)
     variance += (measures.rivals + measures.lost) * is_ambiguous[:, None]
     variance += creep + (unmeasured + shared)[:, None]
     return Assessment(
-        sigma=np.sqrt(variance).clip(state.misplaced),
+        sigma=np.sqrt(variance).clip(state.drift_sigma),
         terms=measures.terms if stack.settings.keeps_terms else None,
-        shared=max(float(np.sqrt(shared[cells.ice].mean())), state.misplaced),
+        shared=max(float(np.sqrt(shared[cells.ice].mean())), state.drift_sigma),
         pairs=count,
         filled=filled,
         stationary=stationary,
@@ -370,7 +370,7 @@ def _gather(state: Solution) -> tuple[System, dict[Span, Image], dict[Pair, Imag
     counts: dict[Span, Image] = {}
     scores, on_ice = {}, cells.patches[:, 0] == ICE
     overlap, main = np.zeros((len(cells.patches), 2), np.float32), set(stack.main)
-    for pair, fit in state.fit(stack.pairs, STILL_X):
+    for pair, fit in state.fit(stack.pairs, OF_CELLS):
         if pair in main:
             overlap += fit.overlap
         scores[pair] = fit.score * on_ice
@@ -381,7 +381,7 @@ def _gather(state: Solution) -> tuple[System, dict[Span, Image], dict[Pair, Imag
         counted = fit.seen & (lasting >= FLAGGING.counts * strongest)
         counts[span] = counts.get(span, 0) + counted.astype(np.float32)
     # A year across a change of the terrain model keeps an estimate, which `history.py` flags.
-    for pair, fit in state.fit(stack.annual_ties, STILL_X):
+    for pair, fit in state.fit(stack.annual_ties, OF_CELLS):
         span = stack.span_of(pair)
         counts[span] = counts.get(span, 0) + fit.seen.astype(np.float32)
     texture = Texture(overlap, sum(lags[1:ANNUAL], lags[0]))

@@ -211,11 +211,12 @@ def find_lost_ice(band: Image, ice: Mask, seasons: Integers) -> Integers:
     water = np.array(list(in_parallel(lambda image: _find_water(image, ice), list(band))))
     lost = np.full(ice.shape, NEVER, np.int16)
     lasting = ice.copy()
-    for season in np.unique(seasons)[::-1]:
+    for season in np.unique(seasons)[::-1]:  # a lake lasts, so follow it back from the last season
         seen = np.isfinite(band[seasons == season]).sum(0)
         votes = water[seasons == season].sum(0)
         # A single scene cannot tell water from shadow, unless a later season has done so.
-        lasting &= votes >= np.maximum(WATER.often * seen, np.where(lost == NEVER, 2, seen > 0))
+        fewest = np.where(lost == NEVER, 2, np.minimum(seen, 1))
+        lasting &= votes >= np.maximum(WATER.often * seen, fewest)
         if season == seasons[-1]:
             lasting = _without_texture(
                 lasting, band[seasons == season], water[seasons == season], ice

@@ -58,6 +58,10 @@ class Events:
     #: Score from which the mean motion stands, and the distance from an event up to which it must.
     stands: float = 2.5
     near: float = 64.0
+    #: Part of the surroundings of a cell that has an event, from which the solver tries that event
+    #: there, and from which it alone fills a flagged cell.
+    nearby: float = 0.1
+    surrounded: float = 0.2
     #: Largest displacement that another terrain model explains, along x and y in pixels. It acts
     #: across the track, which runs nearly north to south. Scenes of 2025 show the tongues of the
     #: Gorner and Unteraar glaciers two pixels further west, while the rock stays in place.
@@ -188,7 +192,11 @@ class _Search:
         """Search one period.
 
         The `suspected` cells have an event just before or after it; `beside` are the events of the
-        two summers of a year.
+        two summers of a year. Each cell near an event ends in one of three states:
+
+        - *measured*: the pairs confirm another velocity than the `expected` one;
+        - *standing*: they confirm the expected one;
+        - *flagged*: they confirm neither, or the cell lies within a window of an event.
         """
         cells, is_year = self._cells, pairs[0].lag == ANNUAL
         known = np.any([np.zeros(cells.count), *(each.measured for each in beside)], 0)
@@ -209,7 +217,7 @@ class _Search:
         # Where the texture has not lasted, the event nearby and the two summers stand in.
         around = self._widen(extra, measured | standing)
         summers = sum(each.extra for each in beside) / 2
-        trust = (5 * cells.smooth(measured, AROUND)[:, None]).clip(0, 1)
+        trust = (cells.smooth(measured, AROUND)[:, None] / EVENTS.surrounded).clip(0, 1)
         extra += (flagged & ~standing)[:, None] * (trust * around + (1 - trust) * summers)
         own, unseen = self._errors(np.hypot(*extra.T), typical_interval(pairs))
         if is_year and not known.any() and self._is_displaced(extra, measured, pairs[0]):
@@ -260,13 +268,15 @@ class _Search:
             noticed = differs(velocity) & (score > EVENTS.noticed)
             if noticed.sum() < EVENTS.noticed_cells:
                 return nothing
-        standing = self._score(pairs, expected).clip(0)
+        of_expected = self._score(pairs, expected).clip(0)
 
         def gain(velocity: Image) -> Image:
             # In short pairs, a slow motion takes part of the score of a fast one. Where an event is
             # expected, the energy that it explains beyond that suffices.
             score = self._score(pairs, velocity).clip(0)
-            return np.where(known, np.sqrt((score**2 - standing**2).clip(0)), score - standing)
+            return np.where(
+                known, np.sqrt((score**2 - of_expected**2).clip(0)), score - of_expected
+            )
 
         if guide is None:
             is_better = gain(cells.smooth(velocity, PATCH, noticed)) > EVENTS.likely
@@ -280,7 +290,9 @@ class _Search:
         likely = self._confirmed(differs(found), gain(found) + EVENTS.refined, known)
         if not likely.any():
             return nothing
-        taken = differs(found) & (cells.smooth(likely, AROUND) > 0.1) & (standing < EVENTS.stands)
+        # The solver also starts from the new velocity nearby, unless the expected one stands there.
+        is_nearby = cells.smooth(likely, AROUND) > EVENTS.nearby
+        taken = differs(found) & is_nearby & (of_expected < EVENTS.stands)
         start = np.where((likely | taken)[:, None], found, expected)
         found = refine(self._state, self._scenes, pairs, start)
         return found, self._confirmed(differs(found), gain(found), known)

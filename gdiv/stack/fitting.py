@@ -222,19 +222,23 @@ class Scores:
         cells = stack.cells
         of_patches = self.total / self.count.clip(1)
         score = cells.smooth(of_patches.T[cells.patch], LAGS.window).T.clip(0)
+
+        # 1. The weight rises from 0 to 1 with the score, and with the motion.
         # Below a pixel, a moved scene also helps to average the noise of a stationary layer.
         motion = np.outer(stack.intervals, np.hypot(*velocity.T))
         distinct = (motion / LAGS.full_motion).clip(0, 1) ** 2
         shown = distinct * score**2 / (score**2 + LAGS.chance)
 
+        # 2. Where no class shows motion, the pairs up to the main ones keep a floor.
         is_short = np.arange(len(LAG_CLASSES)) <= max(pair.lag for pair in stack.main)
         floor = LAGS.floor * np.outer(is_short, (1 - shown.max(0)) ** 2)
         # Ice among fast ice is not still because its texture does not last.
         floor /= 1 + (np.outer(stack.intervals, local) / LAGS.lasting) ** 4
         weights = np.maximum(shown, floor)
 
-        # The precision of a pair grows with the square of its interval, so even a small weight
-        # would let long pairs overrule short ones that show the motion more clearly.
+        # 3. The precision of a pair grows with the square of its interval, so even a small weight
+        # would let long pairs overrule short ones that show the motion more clearly. The fourth
+        # power makes this a smooth switch at equal scores.
         within = (distinct * score)[:ANNUAL].max(0)
         between = score[ANNUAL:].max(0).clip(1e-3)
         lasts = 1 / (1 + (within / between) ** 4)

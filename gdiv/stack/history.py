@@ -10,13 +10,12 @@ import numpy as np
 
 from gdiv.pixels.arrays import Image, Mask, Series
 from gdiv.pixels.cells import CELL
-from gdiv.stack.assessment import STAYING
+from gdiv.stack.assessment import STILL_ICE
 from gdiv.stack.events import Event, may_be_parallax
 from gdiv.stack.fitting import CHECK_WINDOW, WINDOW_AREA, Support
 from gdiv.stack.pairing import Pairs
 from gdiv.stack.seasons import Kind, Span
 from gdiv.stack.solver import Solution
-from gdiv.stack.speed_in_time import VARIATION, WHOLE
 from gdiv.stack.variances import ERRORS
 
 #: Standard score from which a support, or the amount of a mode, is no chance: three sigma.
@@ -48,7 +47,9 @@ class Period(NamedTuple):
     error: Image  # of the speed factor
     change: Image  # its difference from the mean of the periods
     extra_error: Image  # of the event
-    warp: float  # false motion of warped scenes, which may hide a change
+    # False motion if the scenes of a summer are *warped*: they share a smooth distortion that the
+    # registration has left. It may hide a change.
+    warp: float
     parallax: float  # false motion between unknown orbits or terrain models
     mean_error: float  # of the speed factor of all ice
     pairs: Image  # number of those that measure it
@@ -186,7 +187,7 @@ class _Periods:
         by_factor = self._is_unusual(factor) & is_motion & is_supported
 
         # Where the mean is unknown, as in an icefall, an event may be the usual motion.
-        is_still = self._speed * state.stack.interval < STAYING.motion
+        is_still = self._speed * state.stack.interval < STILL_ICE.motion
         return (by_event | by_factor) & (is_supported | is_still)
 
     def _false_motions(self, span: Span) -> tuple[float, float]:
@@ -194,7 +195,7 @@ class _Periods:
         stack = self._state.stack
         length = max(float(np.ptp(self._timeline.ends(span))), MIN_LENGTH)
         # Both summers of a period may be warped.
-        warp = 2**0.5 * VARIATION.season_error[self._state.speed_factor.is_adrift]
+        warp = 2**0.5 * self._state.speed_factor.limits.season_error
 
         first, last = (stack.scenes.seasons == season for season in span)
         scenes = np.array([first.sum(), last.sum()]).clip(1)
@@ -211,7 +212,7 @@ class _Periods:
 def _is_determined(state: Solution, weights: Series) -> bool:
     """Check that the images determine a weighted sum of the modes, and not the prior."""
     speed_factor = state.speed_factor
-    spread = np.linalg.norm(WHOLE[speed_factor.is_adrift, speed_factor.timeline.kinds] * weights)
+    spread = np.linalg.norm(speed_factor.limits.spreads[speed_factor.timeline.kinds] * weights)
     error = speed_factor.whole.variance(weights)[0] ** 0.5
     amount = abs(speed_factor.whole.amounts[0] @ weights)
     return bool(0 < error < max(MAX_PRIOR_SHARE * spread, amount / CLEAR_SCORE))
@@ -226,7 +227,7 @@ def _find_cycle(state: Solution, events: dict[Span, Event], has_winters: bool) -
     if not _is_determined(state, weights):
         speed = np.full_like(speed, np.nan)
     value = (speed * (speed_factor.amounts @ weights)).astype(np.float32)
-    of_shading = VARIATION.sun_error[speed_factor.is_adrift] / timeline.summer
+    of_shading = speed_factor.limits.sun_error / timeline.summer
     error = np.hypot(speed * speed_factor.error(weights), of_shading).astype(np.float32)
     mean_error = speed_factor.error_of_mean(weights)
 

@@ -24,6 +24,7 @@ from gdiv.stack.assessment import (
     measure_solution,
 )
 from gdiv.stack.covers import NEVER, find_clear, find_lost_ice, mask_passing_edges, sample_places
+from gdiv.stack.drift import visible_ground
 from gdiv.stack.events import Event, find_events
 from gdiv.stack.fitting import SUPPORT, WINDOW_AREA, Settings, Stack, Support
 from gdiv.stack.history import History, trace_history
@@ -44,8 +45,7 @@ from gdiv.stack.registration import (
     find_registration,
     place_scenes,
     trend_of,
-    visible_ground,
-    without_passing_ground,
+    without_transient_ground,
 )
 from gdiv.stack.scene_contrast import Brightness, Scenes, prepare_scenes
 from gdiv.stack.search import SEARCH, Searcher
@@ -148,7 +148,7 @@ def to_contrast(given: Brightness, pairs: Pairs, plan: Plan, settings: Settings)
     neighbours = find_neighbours(scenes, pairs, plan, settings)
     scenes = prepare_scenes(given, neighbours) if neighbours.any() else scenes
     # The ground of a pair was checked before, with a wider search.
-    return scenes if len(scenes.years) == 2 else without_passing_ground(scenes, pairs)
+    return scenes if len(scenes.years) == 2 else without_transient_ground(scenes, pairs)
 
 
 def find_neighbours(scenes: Scenes, pairs: Pairs, plan: Plan, settings: Settings) -> Mask:

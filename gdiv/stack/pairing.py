@@ -107,14 +107,18 @@ def _join(years: Series, lag: int, shortest: float, longest: float) -> set[tuple
     paired: set[int] = set()
     for scene, year in enumerate(years):
         crowd = np.sum(np.abs(years - year) < SEASON) / PAIRING.crowded
-        count = max(round(partners / max(crowd / (1 + (lag == 0)), 1)), 1)
-        sides = [years - year, year - years]
+        # In a crowded season, each scene gets fewer partners. Days need twice the crowd.
+        dilution = crowd / 2 if lag == 0 else crowd
+        count = max(round(partners / max(dilution, 1)), 1)
+        sides = [years - year, year - years]  # the intervals to later and to earlier scenes
         if crowd >= PAIRING.dense and scene in paired:
             sides = sides[:1] if lag in (0, ANNUAL) else []
         for apart in sides:
             fitting = np.flatnonzero((apart > shortest) & (apart <= longest))
             # Pairs of whole years hide the seasons; few scenes give others by themselves.
-            skewed = (count + scene % 2) // 2 * (lag == ANNUAL and len(fitting) >= PAIRING.crowded)
+            skewed = 0
+            if lag == ANNUAL and len(fitting) >= PAIRING.crowded:
+                skewed = (count + scene % 2) // 2  # half, rounded up for every second scene
             best = fitting[_select(_misfit(apart[fitting], lag), count, skewed)].tolist()
             chosen |= {(min(scene, each), max(scene, each)) for each in best}
             paired.update(best)

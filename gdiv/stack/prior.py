@@ -32,6 +32,8 @@ OUTLINE_WINDOW = 6.0
 WIDTH_WINDOW = 8.0
 #: Width of the rim in which the edge of the ice may retreat, m, and at most in half-widths.
 RIM, RIM_PART = 120.0, 0.5
+#: Multiple of that width at which the rim ends; it fades over its inner half.
+RIM_END = 1.3
 #: Cosine between the flow and the normal from which the ice crosses a margin: 45 degrees.
 CROSSING = 0.7
 #: Motion across a margin that makes it a front, pixels in the main interval. A snout on land and
@@ -69,7 +71,7 @@ def find_valley(cells: Cells, spacing: float, has_outline: bool = True) -> Valle
     normal /= np.maximum(np.hypot(*normal.T), 1e-9)[:, None]
     half_width, profile = _between_walls(cells, ~continued, spacing)
     reach = np.minimum(RIM / spacing, RIM_PART * half_width)
-    rim = (2 - 2 * cells.average(depth) / (1.3 * reach)).clip(0, 1) * cells.ice
+    rim = (2 - 2 * cells.average(depth) / (RIM_END * reach)).clip(0, 1) * cells.ice
     return Valley(half_width, cells.average(profile), normal, profile, rim, ~continued)
 
 

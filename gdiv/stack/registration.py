@@ -1,4 +1,7 @@
-"""Place the scenes on one another, and part their drift from the motion of the ice."""
+"""Co-register the scenes: one shift for each, and one *map* of parallax for each orbit.
+
+A map is a smooth field of displacements against the orbit that has the most scenes.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -16,7 +19,7 @@ from gdiv.pixels.correlation import Correlator, find_peaks
 from gdiv.pixels.equations import Equations, block_diagonal, solve_field
 from gdiv.pixels.splines import displace
 from gdiv.stack.pairing import Pair, Pairs, at_most, main_pairs
-from gdiv.stack.prior import CURVATURES, SLOPES, WEIGHTS, differences
+from gdiv.stack.prior import CURVATURES, SLOPES, differences
 from gdiv.stack.scene_contrast import Scenes
 
 #: Shifts between two scenes that are tried, pixels.
@@ -36,9 +39,15 @@ class Placement:
     #: pixels.
     shift_floor: float = 0.05
     misfit: float = 0.7
-    #: Weight of the shift of a pair per unit of its correlation above chance, 1 / pixel.
+    #: Weight of the shift of a pair per unit of its correlation above a floor, 1 / pixel.
     precision: int = 200
-    chance: float = 0.02
+    correlation_floor: float = 0.02
+    #: Interval at which a pair counts half, years; the ice moves little in a short one.
+    half_weight: float = 0.1
+    #: Half-width of a peak of the correlation, pixels; the shifts beyond it show the noise.
+    peak: int = 2
+    #: Rounds in which pairs that have locked onto the moving layer lose their weight.
+    rounds: int = 6
     #: Height of a peak on the ground that chance does not reach, in the spread of all correlations.
     distinct: float = 5.0
     #: Pairs between seasons that test the ground, and how many of them must show such a peak.
@@ -48,6 +57,10 @@ class Placement:
     implausible: float = 3.0
     #: Sigma of the window of an orbit's first map, patches.
     map_window: float = 2.0
+    #: Side of the square of patches with whose median a patch must agree within about a pixel.
+    map_median: int = 7
+    #: Weight of the mean shift, relative to that of a usual patch; it fills the gaps of that map.
+    map_floor: float = 0.01
     #: Pairs of that map, the shortest first; the solver refines it with all.
     map_pairs: int = 64
     #: Weight of the smoothness of an orbit's map, and its longest step, pixels.
@@ -57,6 +70,7 @@ class Placement:
     #: both together would overshoot.
     damping: float = 0.7
     #: Part of the variance of the dates that must lie within orbits to tell their maps from motion.
+    #: With several terrain models, this part of the main pairs must share orbit and model.
     separable: float = 0.25
 
 
@@ -101,7 +115,7 @@ def orbits_are_separable(scenes: Scenes) -> bool:
 
 def find_registration(scenes: Scenes, pairs: Pairs, ground: Mask | None) -> Registration:
     """Register the scenes of each orbit on the `ground`, or else on the ice; then the orbits."""
-    maps = np.zeros((scenes.orbits.max() + 1, *pool(scenes.ice, PATCH).shape, 2), np.float32)
+    maps = _without_parallax(scenes)
     within = [pair for pair in pairs if scenes.orbits[pair.first] == scenes.orbits[pair.second]]
     shifts = _find_shifts(scenes, within, ground)
     registration = Registration(_without_motion(scenes, shifts) if ground is None else shifts, maps)
@@ -120,12 +134,15 @@ def place_scenes(
     if ground is not None or known is None:
         return find_registration(scenes, pairs, ground)
     shifts = np.outer([-0.5, 0.5], [known.right, known.down]) / scenes.spacing
-    return replace(find_registration(scenes, [], None), shifts=shifts)
+    return Registration(shifts, _without_parallax(scenes))
 
 
-def _trust(pair: Pair) -> float:
-    """Weight of a pair; the ice moves little in a short interval."""
-    return 1 / (1 + 10 * abs(pair.interval))
+def _without_parallax(scenes: Scenes) -> Image:
+    return np.zeros((scenes.orbits.max() + 1, *pool(scenes.ice, PATCH).shape, 2), np.float32)
+
+
+def _weigh_interval(pair: Pair) -> float:
+    return 1 / (1 + abs(pair.interval) / PLACEMENT.half_weight)
 
 
 def _correlate(images: Correlator, first: int, second: int, patches: Mask) -> Image:
@@ -152,13 +169,14 @@ def _matcher(scenes: Scenes, target: Mask) -> Callable[[Pair], _Peak]:
         mean = _correlate(images, pair.first, pair.second, patches).mean(0)
         best = np.unravel_index((mean * likely).argmax(), mean.shape)
         distance = np.abs(np.indices(mean.shape) - np.reshape(best, (2, 1, 1))).max(0)
-        shift, height = find_peaks(np.where(distance <= 2, mean, 0))
-        return _Peak(shift, float(height), PLACEMENT.distinct * float(mean[distance > 2].std()))
+        is_peak = distance <= PLACEMENT.peak
+        shift, height = find_peaks(np.where(is_peak, mean, 0))
+        return _Peak(shift, float(height), PLACEMENT.distinct * float(mean[~is_peak].std()))
 
     return match
 
 
-def without_passing_ground(scenes: Scenes, pairs: Pairs) -> Scenes:
+def without_transient_ground(scenes: Scenes, pairs: Pairs) -> Scenes:
     """Drop the stable ground if its texture does not last between seasons, as on snow."""
     if not scenes.stable.any():
         return scenes
@@ -179,14 +197,15 @@ def _find_shifts(scenes: Scenes, pairs: Pairs, ground: Mask | None) -> Series:
     def measure(pair: Pair) -> Series:
         shift, height, chance = match(pair)
         # On ice, the moving layer spreads the correlations too.
-        above_chance = max(height - PLACEMENT.chance, 0) * (ground is None or height > chance)
-        return np.append(shift, PLACEMENT.precision * above_chance * _trust(pair) ** 0.5)
+        is_match = ground is None or height > chance
+        excess = max(height - PLACEMENT.correlation_floor, 0) if is_match else 0
+        return np.append(shift, PLACEMENT.precision * excess * _weigh_interval(pair) ** 0.5)
 
     measured = np.reshape(list(in_parallel(measure, pairs)), (-1, 3))
     peaks, precision = measured[:, :2], measured[:, 2]
     rows = np.reshape([unit[j] - unit[i] for i, j, *_ in pairs], (-1, len(unit)))
     weights = precision**2
-    for _ in range(6):  # pairs that have locked onto the moving layer lose their weight
+    for _ in range(PLACEMENT.rounds):  # iteratively reweighted least squares
         matrix = rows.T * weights @ rows + unit / PLACEMENT.shift_spread**2
         shifts = np.linalg.solve(matrix, rows.T * weights @ peaks)
         misfits = ((rows @ shifts - peaks) ** 2).sum(1) / PLACEMENT.misfit**2
@@ -200,21 +219,28 @@ def _without_motion(scenes: Scenes, shifts: Series) -> Series:
     A trend shows that pairs have locked onto the moving layer. Those of some years may not have,
     so the geolocation alone then places the seasons.
     """
-    passes = _indicators(scenes.orbits * (np.ptp(scenes.seasons) + 1) + scenes.seasons)
     orbits = _indicators(scenes.orbits)
+    groups = _indicators(scenes.orbits * (np.ptp(scenes.seasons) + 1) + scenes.seasons)
+    # Split each time into that within its group of one orbit and season, and that of the group.
+    within = _deviations(scenes.years, groups)
+    between = _deviations(scenes.years - within, orbits)
 
-    def explained(years: Series) -> Series:
-        return np.outer(years, years @ shifts / max(float(years @ years), 1e-12))
+    def fit_trend(times: Series) -> Series:
+        return np.outer(times, times @ shifts / max(float(times @ times), 1e-12))
 
-    def follows(years: Series) -> bool:
+    def has_trend(times: Series) -> bool:
         limit = PLACEMENT.implausible * PLACEMENT.shift_spread
-        return bool(np.linalg.norm(explained(years)) > limit)
+        return bool(np.linalg.norm(fit_trend(times)) > limit)
 
-    within = _deviations(scenes.years, passes)
-    # No pair has joined two orbits, so each may have locked onto another layer.
-    locked = orbits @ list(map(follows, orbits.T * _deviations(scenes.years - within, orbits))) > 0
-    shifts = shifts - explained(within if follows(within) else within * locked)
-    return np.where(locked[:, None], _deviations(shifts.T, passes).T, shifts)
+    # 1. No pair has joined two orbits, so each may have locked onto another layer.
+    is_locked = np.zeros(len(shifts), bool)
+    for of_orbit in orbits.T:
+        if has_trend(of_orbit * between):
+            is_locked |= of_orbit > 0
+
+    # 2. Remove the trend within the seasons, and then the mean of each group of a locked orbit.
+    shifts = shifts - fit_trend(within if has_trend(within) else within * is_locked)
+    return np.where(is_locked[:, None], _deviations(shifts.T, groups).T, shifts)
 
 
 def _deviations(years: Series, groups: Series) -> Series:
@@ -226,7 +252,7 @@ def _chain_orbits(orbits: Integers, pairs: Pairs) -> list[tuple[int, int]]:
     """Lead from the first orbit to the others, along the links that have the best pairs."""
     links = np.zeros((orbits.max() + 1,) * 2)
     for pair in pairs:
-        links[orbits[pair.first], orbits[pair.second]] -= _trust(pair)
+        links[orbits[pair.first], orbits[pair.second]] -= _weigh_interval(pair)
     tree = csgraph.minimum_spanning_tree(links + links.T)
     order, before = csgraph.breadth_first_order(tree, 0, directed=False)
     return [(int(before[orbit]), int(orbit)) for orbit in order[1:]]
@@ -240,17 +266,20 @@ def _find_map(scenes: Scenes, pairs: Pairs, known: int, orbit: int, target: Mask
 
     def weigh(pair: Pair) -> Image:
         i, j = sorted(pair[:2], key=lambda scene: scenes.orbits[scene] == orbit)
-        return _trust(pair) * np.maximum(_correlate(images, i, j, patches), 0) ** 2
+        return _weigh_interval(pair) * np.maximum(_correlate(images, i, j, patches), 0) ** 2
 
     total = np.zeros((*patches.shape, len(SHIFTS), len(SHIFTS)), np.float32)
-    total[patches] = sum(in_parallel(weigh, sorted(joining, key=_trust)[-PLACEMENT.map_pairs :]))
+    total[patches] = sum(
+        in_parallel(weigh, sorted(joining, key=_weigh_interval)[-PLACEMENT.map_pairs :])
+    )
     shifts, heights = find_peaks(np.sqrt(blur(total, PLACEMENT.map_window).clip(0)))
     weight = np.maximum(heights, 0)[..., None] ** 2 * patches[..., None]
     mean = (weight * shifts).sum((0, 1)) / max(weight.sum(), 1e-9)
     shifts = np.where(patches[..., None], shifts, mean)
     # Patches that disagree with their surroundings lose their weight.
-    weight *= np.exp(-((shifts - ndimage.median_filter(shifts, (7, 7, 1))) ** 2).sum(-1))[..., None]
-    floor = 0.01 * weight.mean() + 1e-9
+    around = ndimage.median_filter(shifts, PLACEMENT.map_median, axes=(0, 1))
+    weight *= np.exp(-((shifts - around) ** 2).sum(-1))[..., None]
+    floor = PLACEMENT.map_floor * weight.mean() + 1e-9
     weighted = blur(weight * shifts, PLACEMENT.map_window) + floor * mean
     return weighted / (blur(weight, PLACEMENT.map_window) + floor)
 
@@ -258,7 +287,7 @@ def _find_map(scenes: Scenes, pairs: Pairs, known: int, orbit: int, target: Mask
 def solve_shifts(scenes: Scenes, offsets: dict[Pair, Equations]) -> Series:
     """Find the changes of the scenes' shifts that best explain those of the pairs.
 
-    Their trend stays as it is: it looks like a uniform velocity (see `Drift`).
+    Their trend stays as it is: it looks like a uniform velocity (`drift.py`).
     """
     count = len(scenes.years)
     floor = PLACEMENT.shift_floor
@@ -269,16 +298,16 @@ def solve_shifts(scenes: Scenes, offsets: dict[Pair, Equations]) -> Series:
     prior = np.eye(2 * count) / PLACEMENT.shift_spread**2
     matrix = rows.T @ block_diagonal(limited.matrix) @ rows + prior
     right = rows.T @ limited.right.ravel()
-    changes, gauge = np.linalg.solve(matrix, right).reshape(-1, 2), _gauge(scenes)
-    return PLACEMENT.damping * (changes - gauge @ np.linalg.lstsq(gauge, changes, rcond=None)[0])
+    changes, free = np.linalg.solve(matrix, right).reshape(-1, 2), _free_patterns(scenes)
+    return PLACEMENT.damping * (changes - free @ np.linalg.lstsq(free, changes, rcond=None)[0])
 
 
 def trend_of(scenes: Scenes, shifts: Series) -> tuple[Series, float]:
     """Fit the trend of some shifts, pixels per year; add the error that chance gives it."""
-    gauge = _gauge(scenes)
-    fitted = np.linalg.lstsq(gauge, shifts, rcond=None)[0]
-    scatter = max(float(np.std(shifts - gauge @ fitted)), PLACEMENT.shift_spread)
-    return fitted[-1], scatter / float(np.linalg.norm(gauge[:, -1]))
+    free = _free_patterns(scenes)
+    fitted = np.linalg.lstsq(free, shifts, rcond=None)[0]
+    scatter = max(float(np.std(shifts - free @ fitted)), PLACEMENT.shift_spread)
+    return fitted[-1], scatter / float(np.linalg.norm(free[:, -1]))
 
 
 def solve_maps(maps: Image, equations: list[Equations], cells: Cells) -> Image:
@@ -304,147 +333,11 @@ def _indicators(groups: Integers) -> Series:
     return (groups[:, None] == np.unique(groups)).astype(float)
 
 
-def _gauge(scenes: Scenes) -> Series:
-    """Patterns of shifts that belong to the maps of the orbits and, last, to the velocity."""
-    groups = scenes.orbits * orbits_are_separable(scenes)
+def _free_patterns(scenes: Scenes) -> Series:
+    """List the patterns of shifts that other unknowns absorb, (scenes, patterns).
+
+    The map of each orbit absorbs a constant, if there are such maps. The velocity absorbs the last
+    pattern, which is a trend.
+    """
+    groups = scenes.orbits if orbits_are_separable(scenes) else np.zeros_like(scenes.orbits)
     return np.column_stack([_indicators(groups), scenes.years - scenes.years.mean()])
-
-
-@dataclass(frozen=True)
-class Drift:
-    """Limits of the *drift*: the uniform velocity that belongs to the shifts, not to the ice.
-
-    Ground fixes it, but only the ground that agrees with itself: a neighbouring glacier without an
-    outline does not. Without such ground, the stationary layer and the geolocation fix it.
-    """
-
-    #: Fewest cells of ground on which scenes are registered.
-    min_ground: int = 100
-    #: Difference up to which two cells of ground agree, pixels in the main interval.
-    agreement: float = 0.4
-    #: Smallest part of the ground that must agree.
-    majority: float = 0.3
-    #: Sigma of the window in which the noise of the ground averages out, pixels.
-    window: float = 12.0
-    #: Smallest difference at which two such averages are distinct, pixels in the main interval.
-    resolved: float = 0.1
-    #: Odds that the geolocation of the scenes has a trend far beyond its usual errors.
-    misplaced: float = 0.1
-    #: Part of the ground from which a uniform motion may be that of the rock, and the part of the
-    #: odds of all such motions that two sigma of the drift cover.
-    uniform: float = 0.1
-    covered: float = 0.95
-    #: Places of the ground that are compared with each other.
-    sample: int = 400
-    #: Strength of a stationary layer, relative to the moving one, below which it may be mere noise.
-    faint: float = 0.02
-    #: Error of the drift from the stationary layer, pixels in the main interval. Shading follows
-    #: the sun: on real stacks, snow and bare ice disagree by this much.
-    still_error: float = 0.1
-
-
-DRIFT = Drift()
-#: Degrees of freedom of the errors of the geolocation, a Student's t.
-FREEDOM = 4
-#: Steps towards a peak of the density.
-CLIMBS = 5
-
-
-def visible_ground(scenes: Scenes) -> Mask | None:
-    """Return the stable ground if there is enough to register on it."""
-    return scenes.stable if (pool(scenes.stable, CELL) == 1).sum() >= DRIFT.min_ground else None
-
-
-class Rest(NamedTuple):
-    """The ground that does not move; velocities are in pixels per year."""
-
-    cells: Mask  # empty if too few agree
-    drift: Series  # its velocity in the registered scenes
-    error: float  # which covers any other ground that could be the one at rest
-
-
-def find_rest(
-    cells: Cells, velocity: Image, ground: Mask, interval: float, trend: Series, trend_error: float
-) -> Rest:
-    """Find the ground that moves most alike, and that the scenes' geolocation favours.
-
-    Rock has one velocity, whereas slow ice beside the outline has many. `trend` is that of the
-    shifts; against the geolocation, ground at rest moves by no more than its error.
-    """
-    # 1. Measure how much of the ground moves like each place of a sample.
-    smooth = cells.smooth(velocity, DRIFT.window, ground)[ground]
-    noise = np.median(np.hypot(*(velocity[ground] - smooth).T))
-    width = max(float(noise), DRIFT.resolved / interval)
-    sample = smooth[:: len(smooth) // DRIFT.sample + 1]
-
-    def likeness(middle: Image) -> Image:
-        return np.exp(-((sample - middle) ** 2).sum(-1) / (2 * width**2))
-
-    density = likeness(sample[:, None]).mean(1)
-
-    # 2. The geolocation chooses between the peaks of that density, but does not move them.
-    misfits = ((sample + trend) ** 2).sum(1) / (FREEDOM * trend_error**2)
-    plausible = (1 + misfits) ** -(FREEDOM / 2 + 1)
-    best = (density * (plausible + DRIFT.misplaced)).argmax()
-    drift = sample[best]
-    for _ in range(CLIMBS):
-        drift = np.average(sample, 0, likeness(drift))
-
-    # 3. Any other ground that is uniform and plausible may be the rock, even if it is smaller.
-    odds = np.minimum(density, DRIFT.uniform) * plausible
-    distances = np.hypot(*(sample - drift).T)
-    error = np.quantile(distances, DRIFT.covered, weights=odds, method="inverted_cdf") / 2
-
-    # Twice the agreement, so that the ground at rest includes the tails of its noise.
-    at_rest = ground & (np.hypot(*(velocity - drift).T) * interval < 2 * DRIFT.agreement)
-    is_enough = at_rest.sum() >= max(DRIFT.majority * ground.sum(), DRIFT.min_ground / 2)
-    return Rest(at_rest & is_enough, drift, float(error))
-
-
-def little_ground_at_rest(velocity: Image, ground: Mask, interval: float) -> Mask:
-    """Find the cells of a small ground that are still in scenes that were registered without it.
-
-    The result is empty unless they are most of it, and at least half of `DRIFT.min_ground`.
-    """
-    still = ground & (np.hypot(*velocity.T) * interval < DRIFT.agreement)
-    return still & (2 * still.sum() >= max(ground.sum(), DRIFT.min_ground))
-
-
-def gradient_of_ground(velocity: Image, interval: float) -> Equations:
-    """Form the equations by which a few cells of stable ground ask for a drift."""
-    precision = len(velocity) / DRIFT.min_ground * (interval / PLACEMENT.shift_floor) ** 2
-    return Equations(precision * np.array([1, 0, 1, *np.median(velocity, 0)]))
-
-
-def gradient_of_layer(moving: Equations, staying: Equations, interval: float) -> Equations:
-    """Form the equations by which a stationary layer asks for a drift, unless it is faint."""
-    trust = min(staying.information / (DRIFT.faint * moving.information + 1e-9), 1) ** 2
-    still = staying.weighted(1 / WEIGHTS.redundancy).limited(DRIFT.still_error / interval)
-    return still.weighted(trust)
-
-
-def drift_without_ground(anchors: Equations, trend: Series, trend_error: float) -> Series:
-    """Solve the equations of the `anchors`, and keep the trend of the shifts small."""
-    matrix = anchors.matrix + np.eye(2) / trend_error**2
-    return np.linalg.solve(matrix, anchors.right - trend / trend_error**2)
-
-
-def drift_of_seasons(
-    years: Series, seasons: Integers, shift: float = PLACEMENT.shift_spread
-) -> float:
-    """Compute the uniform velocity that misplaced seasons imitate, as a sigma in pixels per year.
-
-    The scenes of a season share most of their shift, so only further seasons reduce this. A single
-    season counts as its two halves, whose shading differs with the sun.
-    """
-    if not np.ptp(seasons):
-        seasons = (years > (years.min() + years.max()) / 2).astype(np.int64)
-    middles = np.array([years[seasons == each].mean() for each in np.unique(seasons)])
-    lever = float(np.linalg.norm(middles - middles.mean()))
-    return shift / lever if lever else 0.0
-
-
-def error_of_drift(anchors: Equations, scenes: Scenes, trend_error: float) -> float:
-    """Find the sigma of the drift that the `anchors` leave."""
-    free = max(drift_of_seasons(scenes.years, scenes.seasons), trend_error)
-    return free / float(1 + free**2 * np.linalg.eigvalsh(anchors.matrix)[0]) ** 0.5

@@ -35,6 +35,9 @@ class Search:
     steps: int = 36  # most candidates on either side of zero, which bounds the memory
     square: float = 4.0  # weight of the squared correlation, which favours the clear pairs
     reverse: float = 0.5  # part of the evidence for the reverse velocity that is subtracted
+    noise_samples: int = 13  # candidates along each axis from which the noise is estimated
+    noise_floor: float = 0.1  # part of the usual noise that is added to that of a patch
+    rest_floor: float = 0.1  # energy that is added to the rest, relative to that of a usual scene
     plain_reach: float = 2.5  # motion up to which the plain scenes count, pixels
     plain_cap: float = 2.0  # they may show a stationary pattern many times as strong as the ice
     plain_pairs: int = 16  # what they show is strong, and needs no more
@@ -139,11 +142,12 @@ class Searcher:
     def _scores(self, pairs: Pairs, speeds: Series) -> Image:
         """Standard score of the correlation of all pairs, for each patch and velocity."""
         total = self._moving.sum_pairs(pairs, speeds, SEARCH.square * (len(pairs) > 1))
-        every = max(len(speeds) // 13, 2)
+        every = max(len(speeds) // SEARCH.noise_samples, 2)
         sample = np.sort(total[:, ::every, ::every].reshape(len(total), -1))
         middle = sample[:, [sample.shape[1] // 2]]
+        # The sigma of normal noise, from its mean absolute deviation.
         noise = np.sqrt(np.pi / 2) * np.abs(sample - middle).mean(1)
-        noise = (noise + 0.1 * np.median(noise) + 1e-6).astype(np.float32)
+        noise = (noise + SEARCH.noise_floor * np.median(noise) + 1e-6).astype(np.float32)
 
         def standardise(slab: slice) -> None:
             total[slab] -= middle[slab, None]
@@ -175,6 +179,7 @@ class Searcher:
         in_slabs(add, gain)
 
     def _add_plain(self, cost: Image, pairs: Pairs, speeds: Series, interval: float) -> None:
+        """Add the evidence of the *plain* scenes, with their stationary layer, for slow motion."""
         near = np.flatnonzero(np.abs(speeds) * interval <= SEARCH.plain_reach)
         pairs = at_most(pairs, SEARCH.plain_pairs)
         volume = self._plain.sum_narrowly(pairs, speeds[near])
@@ -182,6 +187,7 @@ class Searcher:
         score = volume.clip(0) * f32(10 / len(pairs) ** 0.5)
         peak = score.max((1, 2), keepdims=True) + 1e-6
         window = slice(near[0], near[-1] + 1)
+        # Rescale the scores, so that a weak peak counts a third and a strong one at most the cap.
         cap = SEARCH.plain_cap
         cost[:, window, window] -= cap * np.tanh(peak / (3 * cap)) * score / peak
 
@@ -217,6 +223,7 @@ def without_stationary(scenes: Scenes, zone: Mask) -> Callable[[int], Image]:
         image = scenes.images[scene] * zone
         gain = to_pixels(np.maximum(local_sum(image * mean) / energy, 0))
         rest = (image != 0) * blur(image - gain * mean, SEARCH.soften)
-        return rest * to_pixels((local_sum(rest**2, SEARCH.rest_window) / VARIANCE + 0.1) ** -0.5)
+        left = local_sum(rest**2, SEARCH.rest_window) / VARIANCE
+        return rest * to_pixels((left + SEARCH.rest_floor) ** -0.5)
 
     return remove

@@ -15,13 +15,14 @@ The layers are never formed. For a pair, the model implies that one scene is a l
 the other scene and of the mean of the other seasons, each taken both moved and in place
 (`two_layers.py`). The solver minimises::
 
-    E = sum over pairs and pixels of  w r^2 / noise^2  +  |R V|^2
+    E = sum over pairs and pixels of  w r^2 / noise^2  +  stiffness |R V|^2
 
 ``r`` is what that sum leaves unexplained, ``w`` the weight of the pair's interval in that place
-(`fitting.py`), and ``R`` the rows of the prior (`prior.py`). `take_step` is one Gauss-Newton step
-of ``V``, the lead, ``s`` and ``o``. Each step renews the noise from the residuals and scales ``R``
-by the local speed, and `restore_speed` then undoes the slowing by the prior, so the result is only
-close to a minimum. `one_block.py` has the stages around these steps.
+(`fitting.py`), and ``R`` the rows of the prior (`prior.py`). The manual calls the stiffness
+lambda. `take_step` is one Gauss-Newton step of ``V``, the lead, ``s`` and ``o``. Each step renews
+the noise from the residuals and scales ``R`` by the local speed, and `restore_speed` then undoes
+the slowing by the prior, so the result is only close to a minimum. `one_block.py` has the stages
+around these steps.
 """
 
 from collections.abc import Iterator
@@ -34,31 +35,27 @@ from gdiv.base.parallel import in_parallel, side_by_side
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, GROUND, pool
 from gdiv.pixels.equations import Equations, Subspace
+from gdiv.stack.drift import (
+    drift_of_seasons,
+    drift_without_ground,
+    equations_of_ground,
+    equations_of_layer,
+    error_of_drift,
+    find_rest,
+    little_ground_at_rest,
+    visible_ground,
+)
 from gdiv.stack.fitting import SUPPORT, Scores, Stack, Support, correlate_in_place
 from gdiv.stack.pairing import LAG_CLASSES, Pair, Pairs
 from gdiv.stack.prior import Prior, favoured_factor, open_fronts, restore_speed
-from gdiv.stack.registration import (
-    Registration,
-    drift_of_seasons,
-    drift_without_ground,
-    error_of_drift,
-    find_rest,
-    gradient_of_ground,
-    gradient_of_layer,
-    little_ground_at_rest,
-    place_scenes,
-    solve_maps,
-    solve_shifts,
-    trend_of,
-    visible_ground,
-)
+from gdiv.stack.registration import Registration, place_scenes, solve_maps, solve_shifts, trend_of
 from gdiv.stack.scene_contrast import Scenes
 from gdiv.stack.search import SEARCH
 from gdiv.stack.seasons import Span, Timeline
 from gdiv.stack.speed_in_time import Gradient, Nodes, Relaxation, SpeedFactor, measure_gradient
-from gdiv.stack.two_layers import STILL_X, TERMS, Fit
+from gdiv.stack.two_layers import OF_CELLS, TERMS, Fit
 
-#: Part of the information across a wall that is dropped; the rest keeps a solution.
+#: Part of the information across a margin that is dropped; the rest keeps a solution.
 RIM = 0.99
 #: Parts of the pairs that threads fit at once. Their number is fixed, so that the sum is the same.
 PARTS = 4
@@ -70,7 +67,8 @@ class Stepping:
 
     #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
     tolerance: float = 0.03
-    #: Most steps of one call, since ice without texture wanders with its noise.
+    #: Most steps of one call, since ice without texture wanders with its noise. A long record gets
+    #: up to twice as many.
     most: int = 5
     #: The same for two scenes, whose single pair has more noise to follow.
     most_of_pair: int = 3
@@ -79,12 +77,16 @@ class Stepping:
     years_per_step: float = 4.0
     #: Factor of a step, which falls short because noise adds to the gradients.
     stride: float = 1.3
-    #: Added to it where a step continues the last one. A right step would not settle at two.
+    #: Added to it where a step continues the last one. Over-relaxation diverges from a sum of two.
     longer: float = 0.6
-    #: Longest step in the pairs that carry a cell, pixels; the linearisation holds no farther.
+    #: Length to which a step is enlarged at most, pixels in the pairs that carry its cell; the
+    #: linearisation holds no farther.
     longest: float = 0.8
     #: Motion from which the two layers are separated with certainty, pixels.
     apart: float = 3.0
+    #: The same for the stationary layer that holds the shift of a pair while its speed is measured.
+    #: It is lower, so that slow glaciers have such a layer too.
+    nearly_apart: float = 1.5
     #: Smallest local speed of the prior, pixels in the main interval; less would freeze a slow
     #: start.
     slowest: float = 1.0
@@ -116,17 +118,17 @@ class Solution:
     registered: Scenes
     velocity: Image  # (cells, 2); pixels per year, to the right and down
     speed_factor: SpeedFactor
-    at_rest: Mask  # cells of ground on which the scenes are registered; perhaps none
+    at_rest: Mask  # the `stable_cells` that agree, on which the scenes are registered; perhaps none
     had_ground: bool  # there was enough stable ground to try
     weights: Image  # (lags, cells) of the last step
     stiffness: float = 1.0  # factor of the prior on the ice
-    misplaced: float = 0.0  # uniform velocity that the shifts of the scenes may hide
-    is_placed: bool = False  # the shifts were given, and stay
+    drift_sigma: float = 0.0  # uniform velocity that the shifts of the scenes may hide
+    has_known_shift: bool = False  # the shifts were given, and stay
     heading: Image | float = 0.0  # (cells, 2); unit vector of the last step
 
     @cached_property
     def still_ground(self) -> Mask:
-        """The cells against which the speed factor is measured; perhaps none."""
+        """The cells `at_rest`, or else those of a ground too small to register on; perhaps none."""
         if self.had_ground:
             return self.at_rest
         little = self.stack.cells.average(self.stack.scenes.stable) > 0
@@ -146,10 +148,10 @@ class Solution:
         return self.along_margin(equations).weighted(self.weights[lag])
 
     def along_margin(self, equations: Equations) -> Equations:
-        """Drop the information across a wall.
+        """Drop the information across a margin, be it a wall or a front.
 
         Where ice melts back inside its outline, its edge moves inwards in every year. Near a
-        wall, the images therefore give only the motion along it.
+        margin, the images therefore give only the motion along it.
         """
         valley = self.prior.valley
         if not self.stack.settings.physics:
@@ -194,8 +196,8 @@ class System:
         self.solver = Subspace(self.equations, self.rows.T @ self.rows, state.prior.basis)
         #: Mean interval of the pairs of each cell, weighted by their information, years.
         self.interval = state.stack.carrying_interval(lags)
-        at_rest = self.equations.after(-state.velocity)
-        self.optimum = self.solver.solve(at_rest.right.ravel()).reshape(-1, 2)
+        from_zero = self.equations.after(-state.velocity)
+        self.optimum = self.solver.solve(from_zero.right.ravel()).reshape(-1, 2)
         self.step = self.optimum - state.velocity
 
 
@@ -252,13 +254,14 @@ def take_step(
     registered scenes of the given state.
     """
     # 1. Fit all pairs, and let their scores weigh the lag classes.
-    registers &= not state.is_placed
+    registers &= not state.has_known_shift
     evidence = _gather(state, pairs, registers, varies)
     if state.stack.settings.has_masks:
         nearby = state.prior.local_speed(state.velocity, 0.0)
         state = replace(state, weights=evidence.scores.weights(state.stack, state.velocity, nearby))
 
-    # 2. Each group of unknowns takes its own step.
+    # 2. Each group of unknowns takes its own step from the same residuals. The steps of the shifts
+    # are damped, since all steps together would overshoot.
     before, has_ground = state, bool(state.still_ground.any())
     (state, system), speed_factor, registration = side_by_side(
         partial(_improve_velocity, before, evidence),
@@ -305,13 +308,13 @@ def _gather_part(state: Solution, pairs: Pairs, registers: bool, varies: bool) -
     patch_speed = cells.patch_mean(speed)
     # Ice that was faster in one year would otherwise shift that year's scenes.
     everywhere = np.ones(len(cells.patches), bool)
-    anchors = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else everywhere
+    registering = cells.patch_mean(state.at_rest) > 0 if state.at_rest.any() else everywhere
     still = cells.patch_mean(state.still_ground) > 0
     on_ground, separable = cells.patches[:, 0] == GROUND, stack.separable
     # The edge of a snout retreats along the flow, and at its own rate.
     weights = (state.weights * (1 - state.front)).astype(np.float32)
     ties = set(stack.ties)
-    for pair, fit in state.fit(pairs, TERMS if registers or varies else STILL_X):
+    for pair, fit in state.fit(pairs, TERMS if registers or varies else OF_CELLS):
         i, j, interval, lag = pair
         years = abs(interval)
         if pair not in ties:
@@ -320,16 +323,16 @@ def _gather_part(state: Solution, pairs: Pairs, registers: bool, varies: bool) -
         shows_ground = fit.correlate(still) > STEPS.lasting
         if varies and pair not in ties:
             if shows_ground:
-                anchor = fit.both.total(still)
+                of_shift = fit.both.total(still)
             else:
-                anchor = fit.staying.total(patch_speed * years > STEPS.apart / 2)
+                of_shift = fit.staying.total(patch_speed * years > STEPS.nearly_apart)
             gradient = measure_gradient(
-                fit.moving, anchor, state.velocity, weights[lag], pair, state.speed_factor.nodes
+                fit.moving, of_shift, state.velocity, weights[lag], pair, state.speed_factor.nodes
             )
             total.gradients[pair] = gradient._replace(shows_ground=shows_ground)
         if not registers:
             continue
-        total.offsets[pair] = fit.both.total(anchors if shows_ground else everywhere)
+        total.offsets[pair] = fit.both.total(registering if shows_ground else everywhere)
         total.moving += fit.moving.total(speed * years > STEPS.apart).chain(interval)
         total.staying += fit.staying.total(patch_speed * years > STEPS.apart).chain(interval)
         if orbits[i] != orbits[j]:
@@ -380,18 +383,20 @@ def _remove_drift(state: Solution, evidence: Evidence, system: System) -> Soluti
     if at_rest.any():
         velocity = (velocity - uniform).astype(np.float32)
     else:
-        anchors = gradient_of_layer(evidence.moving, evidence.staying, stack.interval)
+        of_drift = equations_of_layer(evidence.moving, evidence.staying, stack.interval)
         if not state.had_ground and (still := state.still_ground).any():
-            anchors += gradient_of_ground(velocity[still], stack.interval)
-        error = error_of_drift(anchors, stack.scenes, trend_error)
-        uniform = drift_without_ground(anchors, trend, trend_error)
-        # The velocity follows a drift where the images are strong, and elsewhere keeps its shape.
+            of_drift += equations_of_ground(velocity[still], stack.interval)
+        error = error_of_drift(of_drift, stack.scenes, trend_error)
+        uniform = drift_without_ground(of_drift, trend, trend_error)
+        # The velocity follows a drift where the images are strong, and elsewhere keeps its shape:
+        # it changes by -(H + R'R)^-1 H u, for the information H of the images and the drift u.
         pulled = system.equations.matrix @ uniform
         velocity = (velocity - system.solver.solve(pulled.ravel()).reshape(-1, 2)).astype("f4")
+    # The shifts take over what the velocity has lost.
     years = stack.scenes.years - stack.scenes.years.mean()
     registration = replace(registration, shifts=registration.shifts + np.outer(years, uniform))
     return replace(
-        state, registration=registration, velocity=velocity, at_rest=at_rest, misplaced=error
+        state, registration=registration, velocity=velocity, at_rest=at_rest, drift_sigma=error
     )
 
 
@@ -414,8 +419,8 @@ def register(stack: Stack, timeline: Timeline) -> Solution:
         at_rest=stable_cells(stack) & (ground is not None),
         had_ground=ground is not None,
         weights=np.ones((len(LAG_CLASSES), cells.count), np.float32),
-        misplaced=known.error / scenes.spacing / stack.interval if known else 0.0,
-        is_placed=known is not None,
+        drift_sigma=known.error / scenes.spacing / stack.interval if known else 0.0,
+        has_known_shift=known is not None,
     )
 
 
@@ -424,18 +429,18 @@ def stable_cells(stack: Stack) -> Mask:
     return stack.cells.pick(pool(stack.scenes.stable, CELL) == 1)
 
 
-def start_from(state: Solution, found: Image, judges: Pairs = ()) -> Solution:
-    """Take the velocity of a search, except where the `judges` favour the present one."""
+def start_from(state: Solution, found: Image, compared: Pairs = ()) -> Solution:
+    """Take the velocity of a search, except where the `compared` pairs favour the present one."""
     stack, cells = state.stack, state.stack.cells
     flow = cells.smooth(found, STEPS.flow_window)
     valley = open_fronts(stack.valley, cells, stack.scenes.spacing, flow * stack.interval)
     if valley is not state.prior.valley:
         state = replace(state, prior=Prior(cells, valley, stack.settings.physics))
     start = found * state.prior.valley.profile[:, None]  # a search cannot resolve the margins
-    if judges:
+    if compared:
         leads = state.speed_factor.leads
         new, old = (
-            Support(stack, state.registered, judges, each, cells.ice, leads=leads).fitted
+            Support(stack, state.registered, compared, each, cells.ice, leads=leads).fitted
             for each in (start, state.velocity)
         )
         is_better = cells.smooth(new - old, STEPS.flow_window / 2) > STEPS.better

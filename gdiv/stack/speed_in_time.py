@@ -1,10 +1,10 @@
 """The speed factor f in ``v(x, t) = f(x, t) V(x)``, with as much freedom as the scenes carry.
 
 The amount of each mode of `Timeline` is a sum over four scales: all ice, a reach of the glacier, a
-band along the flow, and a section across it. Each scale fits what the larger ones leave. The trend
-and the years are nearly free on all but the last, so that a local change keeps its size however
-much steady ice surrounds it. The images choose all other spreads. Ice hardly changes its direction,
-so a fit across the flow measures the noise.
+band along the flow, and a section across it. Each scale fits what the larger ones leave. The images
+choose the prior spread of each kind of mode, above some floors. That of the trend is high on all
+but the last scale, so that a local change keeps its size however much steady ice surrounds it. Ice
+hardly changes its direction, so a fit across the flow measures the noise of the local scales.
 """
 
 from dataclasses import dataclass, field, replace
@@ -26,7 +26,8 @@ from gdiv.stack.seasons import Kind, Timeline
 NODE = 4
 #: Sigmas of the windows of a reach, a band and a section, along and across the flow, pixels.
 SCALES = ((48.0, 48.0), (24.0, 12.0), (8.0, 20.0))
-#: Area that shares its noise, pixels: that of a window between a reach and a band.
+#: Area that shares its noise, pixels. A Gaussian window covers 4 pi times the product of its
+#: sigmas; this is the geometric mean of a reach and a band.
 NOISE_PIXELS = 4 * np.pi * np.prod(SCALES[:2]) ** 0.5
 #: Motion from which a pair begins to count, within a season and between seasons, pixels; it counts
 #: fully with one pixel more. Below, the two layers mix, which would read as a slow summer.
@@ -87,7 +88,7 @@ class Gradient(NamedTuple):
 
 def measure_gradient(
     moving: Equations,
-    anchor: Equations,
+    of_shift: Equations,
     velocity: Image,
     weights: Image,
     pair: Pair,
@@ -95,17 +96,27 @@ def measure_gradient(
 ) -> Gradient:
     """Project the equations of each cell on its velocity.
 
-    A shift between the scenes imitates a change of speed, as far as the `anchor` leaves it free.
+    A shift ``s`` between the scenes imitates a change ``l`` of the lead, so both are solved::
+
+        [weight  coupling] [l]   [gradient]
+        [coupling'      S] [s] = [right   ]
+
+    ``S`` and ``right`` come from the moving ice, from the equations `of_shift`, and from a prior of
+    one pixel.
     """
-    sums, shift = np.zeros((nodes.count, 6), np.float32), anchor.values.astype(float)
+    sums, values = np.zeros((nodes.count, 6), np.float32), of_shift.values.astype(float)
     limits = f32(abs(pair.interval)), f32(SEPARATE[pair.lag >= ANNUAL])
-    _project(moving.values, velocity, weights, *limits, nodes.of_cell, sums, shift)
-    total = sums.sum(0, float)
-    freedom, coupling = np.linalg.inv(Equations(shift).matrix + np.eye(2)), total[SHIFT_X:]
-    gradient = total[GRADIENT] - coupling @ freedom @ Equations(shift).right
-    weight = max(total[WEIGHT] - coupling @ freedom @ coupling, 1e-6)
-    step = freedom @ (Equations(shift).right - coupling * gradient / weight)
-    sums[:, GRADIENT] -= sums[:, WEIGHT] * gradient / weight + sums[:, SHIFT_X:] @ step
+    _project(moving.values, velocity, weights, *limits, nodes.of_cell, sums, values)
+    total, of_shift = sums.sum(0, float), Equations(values)
+
+    # 1. Eliminate the shift from the equation of all ice.
+    covariance, coupling = np.linalg.inv(of_shift.matrix + np.eye(2)), total[SHIFT_X:]
+    gradient = total[GRADIENT] - coupling @ covariance @ of_shift.right
+    weight = max(total[WEIGHT] - coupling @ covariance @ coupling, 1e-6)
+
+    # 2. The nodes keep what that lead and shift leave.
+    shift = covariance @ (of_shift.right - coupling * gradient / weight)
+    sums[:, GRADIENT] -= sums[:, WEIGHT] * gradient / weight + sums[:, SHIFT_X:] @ shift
     return Gradient(np.array([gradient, weight]), sums[:, :SHIFT_X].copy())
 
 
@@ -137,14 +148,35 @@ def _project(
                 shift[k] += weight * equations[cell, k]
 
 
-#: Smallest spread of each `Kind` on all ice, with and without stable ground. The trend is nearly
-#: free, so that its value comes from the images; so is the cycle, if ground can show it.
-WHOLE = np.array([[0.5, 0.5, 0.03, 0.02, 0.03], [0.5, 0.1, 0.03, 0.02, 0.03]])
-#: The same on each smaller scale: what may change unseen, and so enters the errors.
-LOCAL = np.array([0.03, 0.02, 0.01, 0.01, 0.01])
+def _by_kind(**spreads: float) -> Series:
+    return np.array([spreads.get(kind.name.lower(), 0.0) for kind in Kind])
+
+
+class Limits(NamedTuple):
+    """What the registration lets the scenes show of a change of all ice."""
+
+    spreads: Series  # smallest of each `Kind`; with 0.5, the value comes from the images alone
+    season_error: float  # false motion that all scenes of a season share, pixels
+    sun_error: float  # the same within every summer
+
+
+WITH_GROUND = Limits(
+    _by_kind(trend=0.5, cycle=0.5, year=0.03, summer=0.02, wave=0.03),
+    season_error=0.03,
+    sun_error=0.08,
+)
+#: Without ground, scenes rest on shading, which follows the sun: real Alpine stacks then show up to
+#: 0.3 pixels within a summer, of either sign.
+WITHOUT_GROUND = Limits(
+    _by_kind(trend=0.5, cycle=0.1, year=0.03, summer=0.02, wave=0.03),
+    season_error=0.1,
+    sun_error=0.4,
+)
+#: Smallest spreads on each smaller scale: what may change unseen, and so enters the errors.
+LOCAL = _by_kind(trend=0.03, cycle=0.02, year=0.01, summer=0.01, wave=0.01)
 #: Smallest spreads with which each of the `SCALES` is solved. The spreads that the images favour
 #: describe all ice, and would halve a change that only a part of it has.
-FREE = np.array([[0.5, 0, 0.1, 0, 0], [0.4, 0, 0.05, 0, 0], [0, 0, 0, 0, 0]])
+FREE = (_by_kind(trend=0.5, year=0.1), _by_kind(trend=0.4, year=0.05), _by_kind())
 
 
 @dataclass(frozen=True)
@@ -158,16 +190,12 @@ class Variation:
     rounds: int = 4
     #: Degrees of freedom of the local prior, a Student's t: a place that changes much may do so.
     freedom: float = 3.0
-    #: False motion that all scenes of a season share, with and without stable ground, pixels.
-    season_error: tuple[float, float] = (0.03, 0.1)
-    #: The same within every summer. Without ground, scenes rest on shading, which follows the sun:
-    #: real Alpine stacks then show up to 0.3 pixels, of either sign.
-    sun_error: tuple[float, float] = (0.08, 0.4)
     #: False motion of all pairs of a lag class, pixels.
     lag_error: float = 0.1
     #: Smallest false motion of one scene, pixels.
     scene_error: float = 0.02
-    #: Smallest factor by which the equations overstate their precision.
+    #: Smallest factor by which the equations overstate their precision. That of `prior.py` is
+    #: higher; it also covers the errors that pairs share, which are unknowns of their own here.
     redundancy: float = 3.0
     #: Change that is too small for any window, relative to that of the smallest one. Synthetic
     #: reaches of 200 to 600 m lose 0.3 to 1 times as much as that window restores.
@@ -220,7 +248,7 @@ class SpeedFactor:
     whole: Estimate
     local: list[Estimate]
     relaxation: Relaxation = field(default_factory=Relaxation)
-    is_adrift: int = 0  # 1 without stable ground; selects from the pairs of settings
+    limits: Limits = WITH_GROUND
 
     @classmethod
     def steady(cls, timeline: Timeline, scenes: Scenes, nodes: Nodes) -> Self:
@@ -268,6 +296,7 @@ class SpeedFactor:
         gradient, weight, cross_gradient, cross_weight = np.array(
             [each.nodes for each in gradients.values()]
         ).T
+        # The amounts are over-relaxed, but their variances come from the plain equations.
         further = (VARIATION.stride - 1) * gradient
         gradient = gradient + weight * (sum(each.amounts for each in self.local) @ modes.T)
         local, kinds = [], self.timeline.kinds
@@ -281,40 +310,44 @@ class SpeedFactor:
             local.append(_fit(matrix, longer, variances, free[kinds]))
             gradient -= weight * (local[-1].amounts @ modes.T)
         speed = np.sqrt(np.average((self.nodes.flow**2).sum(1), weights=weight.sum(1) + 1e-9))
-        whole = self._fit_whole(gradients, modes, max(speed, 1e-3), has_ground)
+        limits = WITH_GROUND if has_ground else WITHOUT_GROUND
+        whole = self._fit_whole(gradients, modes, max(speed, 1e-3), limits)
         step = whole.amounts - self.whole.amounts
         relaxation = self.relaxation.after(modes @ step[0])
         whole = whole._replace(amounts=self.whole.amounts + relaxation.stride * step)
-        return replace(
-            self, whole=whole, local=local, relaxation=relaxation, is_adrift=int(not has_ground)
-        )
+        return replace(self, whole=whole, local=local, relaxation=relaxation, limits=limits)
 
     def _fit_whole(
-        self, gradients: dict[Pair, Gradient], modes: Series, speed: float, has_ground: bool
+        self, gradients: dict[Pair, Gradient], modes: Series, speed: float, limits: Limits
     ) -> Estimate:
         """Fit the modes on all ice, together with false motions that many pairs share."""
-        grounded = [pair[:2] for pair, each in gradients.items() if each.shows_ground]
         first, second, intervals, lags = map(np.array, zip(*gradients, strict=True))
         gradient, weight = (
             np.array([each.whole for each in gradients.values()]).T / VARIATION.redundancy
         )
         gradient += weight * (modes @ self.whole.amounts[0])
-        unit, timeline = np.eye(len(self._modes)), self.timeline
-        scenes = unit[second] - unit[first]
-        seasons = self.scenes.seasons
-        adrift = int(not has_ground)
-        is_placed = np.isin(timeline.seasons, seasons[np.array(grounded, int)])
-        season_errors = np.where(is_placed, *VARIATION.season_error)
-        by_season = season_errors * (scenes @ (seasons[:, None] == timeline.seasons))
-        by_sun = VARIATION.sun_error[adrift] * scenes @ (self.scenes.years - seasons)
+        unit, timeline, seasons = np.eye(len(self._modes)), self.timeline, self.scenes.seasons
+        by_scene = unit[second] - unit[first]
+
+        # 1. List the false motions of each pair in pixels, per unknown with a spread of one.
+        grounded = [pair[:2] for pair, each in gradients.items() if each.shows_ground]
+        has_ground = np.isin(timeline.seasons, seasons[np.array(grounded, int)])
+        season_errors = np.where(has_ground, WITH_GROUND.season_error, WITHOUT_GROUND.season_error)
+        by_season = season_errors * (by_scene @ (seasons[:, None] == timeline.seasons))
+        time_of_year = self.scenes.years - seasons  # up to a constant, which cancels in a pair
+        by_sun = limits.sun_error * by_scene @ time_of_year
         by_lag = VARIATION.lag_error * np.sign(intervals)[:, None] * np.eye(len(LAG_CLASSES))[lags]
         false = np.column_stack([by_season, by_sun / timeline.summer, by_lag])
-        rows = np.column_stack([modes, scenes / speed, false / speed, intervals])
-        # The scenes are one more kind; the other false motions and the mean have a spread of one.
-        kinds = np.repeat(len(Kind) + np.arange(2), [len(unit), false.shape[1] + 1])
-        lowest = np.append(WHOLE[adrift], [VARIATION.scene_error, VARIATION.largest_spread])
+
+        # 2. The unknowns are the modes, a false motion of each scene, those above, and a factor of
+        # the mean speed. The scenes are one more kind of unknown, and so are the last two together.
+        rows = np.column_stack([modes, by_scene / speed, false / speed, intervals])
+        of_scenes, of_rest = [len(Kind)] * len(unit), [len(Kind) + 1] * (false.shape[1] + 1)
+        kinds = np.concatenate([timeline.kinds, of_scenes, of_rest])
+        lowest = np.append(limits.spreads, [VARIATION.scene_error, VARIATION.largest_spread])
+
+        # 3. Let the images choose the spreads, and solve.
         matrix, right = (rows.T * weight @ rows)[None], (gradient @ rows)[None]
-        kinds = np.append(timeline.kinds, kinds)
         variances = np.maximum(lowest, VARIATION.first_spread)[None, kinds] ** 2
         for _ in range(VARIATION.rounds):
             variances = _improve_variances(matrix, right, kinds, lowest, variances)

@@ -52,8 +52,8 @@ def with_change(velocity: xr.Dataset, errors: Errors, summer: float, area: float
     ice = ~has_flag(velocity["flags"], "outside_outline").values
     years = each_year(velocity)
     speeds = np.stack([year.v.values[ice] for year in years])
-    doubted = np.stack([is_doubted(year["flags"].values[ice]) for year in years])
-    means = average_same_ice(speeds[:, None], doubted & np.isfinite(speeds))
+    flagged = np.stack([is_doubted(year["flags"].values[ice]) for year in years])
+    means = average_same_ice(speeds[:, None], flagged & np.isfinite(speeds))
     trusted = is_trusted(velocity["flags"])
     speed = velocity.v.values[trusted]
     measured = means.speed[np.isfinite(means.speed)]

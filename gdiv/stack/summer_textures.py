@@ -15,10 +15,11 @@ from gdiv.pixels.arrays import Mask
 from gdiv.pixels.stationary import REMOVED, stationary_part
 from gdiv.scenes.own_cube import standardise_cube
 from gdiv.stack.covers import mask_passing_edges, sample_places, share_bare
+from gdiv.stack.drift import visible_ground
 from gdiv.stack.one_block import MIN_SIDE
 from gdiv.stack.pairing import at_most, choose_pairs
 from gdiv.stack.product import describe_problem
-from gdiv.stack.registration import find_registration, visible_ground
+from gdiv.stack.registration import find_registration
 from gdiv.stack.scene_contrast import Brightness, prepare_scenes
 
 #: Side of the excerpt, pixels; on a page, each is then large enough to be followed.

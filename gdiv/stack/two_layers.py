@@ -1,6 +1,12 @@
 """Fit the moving and the stationary layer to one pair, and linearise the fit in each cell.
 
-A cell of 4 x 4 pixels is one vector, and so are 16 products, or one product of 8 patches.
+The fit needs only the sums of the products of its *terms*, which are images such as the first and
+the moved scene. `fit_pair` takes four steps, each a kernel of vector instructions (`tracing.py`):
+
+1. `_sum_products` adds these products in each cell and patch; 16 lanes hold the pixels of a cell.
+2. `_add_windows` adds the patches around each patch.
+3. `_fit_layers` solves the regressions; eight lanes hold eight windows.
+4. `_linearise` forms the normal equations for a change of the motion.
 """
 
 from collections.abc import Iterator, Sequence
@@ -54,13 +60,15 @@ PATTERN = 0.35
 WITHOUT = 1e9
 #: Energy of a patch below which nothing is fitted: a fortieth of the typical one.
 FLOOR = 0.64
-#: Independent pixels of a window per pixel of a patch: ten patches count, and neighbours correlate.
+#: Independent pixels of a window per pixel of a patch. The Gaussian window has the weight of ten
+#: patches, and neighbouring pixels correlate so that half of them count.
 INDEPENDENT = 5.0
 #: Slope per central difference. With 0.5, the steps of a shift overshoot on fine texture.
 SLOPE = 0.7
 # Terms of a pixel: the first scene, its four predictors, and the gradients of two of them.
 FIRST, MOVED, STILL, MEAN, MEAN_MOVED, MOVED_X, MOVED_Y, STILL_X, STILL_Y = range(9)
-FITTED, TERMS = 5, 9
+#: Numbers of terms that suffice for the scores, for the equations of the cells, and for all.
+FITTED, OF_CELLS, TERMS = 5, 7, 9
 #: All pairs of terms, and the position of their product in a list that begins with the pixel count.
 FACTORS = [(p, q) for p in range(TERMS) for q in range(p + 1)]
 PRODUCT = 1 + np.array(
@@ -68,7 +76,8 @@ PRODUCT = 1 + np.array(
 )
 #: Length of that list. Its first vector is for the fit, and its second for the moving layer.
 PRODUCTS = 3 * LANES
-#: Rows of a fit around its four strengths: the weight of a pixel, and the squared score.
+#: The rows of a fit are the strengths of the four predictors, under their numbers as terms. The
+#: row before them holds the weight of a pixel, and that after them the squared score.
 WEIGHT, SCORE = FIRST, FITTED
 #: Pixels by which rows are fetched ahead; a dozen cells take longer than a read from memory.
 AHEAD = 12 * CELL
@@ -128,7 +137,7 @@ def fit_pair(
     """Predict a scene from another and from the mean of other seasons, each moved and still.
 
     `motion` (cells, 2) is the displacement of the ice that passes each of the `chosen` cells
-    halfway. Fewer `terms` are faster: `STILL_X` omits the equations of the patches, and `FITTED`
+    halfway. Fewer `terms` are faster: `OF_CELLS` omits the equations of the patches, and `FITTED`
     all equations.
     """
     patches = len(cells.patches)
@@ -268,13 +277,20 @@ def _fit_windows(sums: Sequence[Value], penalties: Sequence[Value]) -> dict[int,
     """Compute the rows of a fit from the list of products; each lane is one window."""
     pixels = sums[0]
     floor = FLOOR * (0.25 + pixels / 85)  # about FLOOR for the 64 of a full patch
+
+    # 1. The null hypothesis has only the two predictors that stay in place.
     at_rest = _regress(sums, (floor, WITHOUT, floor, floor, WITHOUT))
+
+    # 2. Fit all four. Where the moved scene correlates with the unmoved one, the motion is too slow
+    # to separate the layers, and the stationary one is penalised.
     energy = sums[PRODUCT[MOVED, MOVED]] + floor
     alike = maximum(sums[PRODUCT[MOVED, STILL]] / energy, 1e-3)
     of_still, of_mean = (
         minimum(floor + each * energy * alike * alike, WITHOUT) for each in penalties
     )
     still = _regress(sums, (floor, floor, of_still, of_mean, of_mean)).strengths[STILL]
+
+    # 3. A layer has no negative strength, so fit again without the unmoved scene if it has one.
     fit = _regress(sums, (floor, floor, where(still < 0, WITHOUT, of_still), of_mean, of_mean))
     weight = pixels / (fit.left + floor)
     # The moved mean also matches the first scene, whatever the second shows.

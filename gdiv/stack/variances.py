@@ -13,9 +13,10 @@ import numpy as np
 from gdiv.maps.flags import HALF
 from gdiv.pixels.arrays import Image, Mask
 from gdiv.pixels.cells import CELL, PATCH, WINDOW
+from gdiv.stack.drift import drift_of_seasons
 from gdiv.stack.fitting import CHECK_WINDOW, LAGS, SUPPORT, correlate_in_place
 from gdiv.stack.prior import WEIGHTS
-from gdiv.stack.registration import drift_of_seasons, trend_of
+from gdiv.stack.registration import trend_of
 from gdiv.stack.solver import STEPS, Solution, System
 
 #: Factor of each term, as a standard deviation. ``bench/fit_errors.py`` fits them to the
@@ -165,16 +166,16 @@ def unmeasured_variance(state: Solution, measured: Mask) -> Image:
     return remote**2 * (typical + square) / 2
 
 
-def drift_error(state: Solution) -> float:
+def largest_drift(state: Solution) -> float:
     """Return the uniform velocity that the shifts of the scenes may hide, pixels per year.
 
     Without ground, the geolocation bounds it, and so does a stationary layer under moving ice.
     """
     if state.at_rest.any():
         return 0.0
-    if state.is_placed:
-        return state.misplaced
-    return min(trend_of(state.stack.scenes, state.registration.shifts)[1], state.misplaced)
+    if state.has_known_shift:
+        return state.drift_sigma
+    return min(trend_of(state.stack.scenes, state.registration.shifts)[1], state.drift_sigma)
 
 
 def suspect_drift(state: Solution) -> float:
@@ -189,7 +190,7 @@ def may_be_misplaced(state: Solution) -> bool:
     scenes, velocity = state.stack.scenes, state.velocity[state.stack.cells.ice]
     speed = np.sqrt((velocity**2).sum(1).mean())
     drift = drift_of_seasons(scenes.years, scenes.seasons)
-    is_anchored = state.still_ground.any() or state.is_placed
+    is_anchored = state.still_ground.any() or state.has_known_shift
     return not is_anchored and bool(speed < SUPPORT.likely * drift)
 
 

@@ -6,15 +6,9 @@ from scipy import ndimage
 
 from gdiv.pixels.cells import Cells
 from gdiv.pixels.textures import fractal_texture
+from gdiv.stack.drift import drift_of_seasons, find_rest, little_ground_at_rest
 from gdiv.stack.pairing import choose_pairs
-from gdiv.stack.registration import (
-    drift_of_seasons,
-    find_registration,
-    find_rest,
-    little_ground_at_rest,
-    orbits_are_separable,
-    trend_of,
-)
+from gdiv.stack.registration import find_registration, orbits_are_separable, trend_of
 from gdiv.stack.scene_contrast import Brightness, prepare_scenes
 
 YEARS = np.add.outer(np.arange(3), [0, 0.06, 0.12]).ravel()
