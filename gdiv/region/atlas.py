@@ -44,6 +44,7 @@ from gdiv.maps.tiled import (
     list_tiles,
     write_tiles,
 )
+from gdiv.maps.uncertainty import SHARED_ERROR
 from gdiv.maps.years import without_years
 from gdiv.pixels.arrays import Series, Window, meet, overlap, within
 from gdiv.region.folders import ATLAS, OUTLINE, PAGE, PRODUCTS, TABLE, list_sheets
@@ -137,6 +138,8 @@ def _describe(glaciers: list[dict[Any, Any]]) -> dict[str, Any]:
             name: "; ".join(dict.fromkeys(each[name] for each in glaciers))
             for name in ("matcher", "source", "licence")
         },
+        # One value must serve the mean of any area, so it is the largest.
+        SHARED_ERROR: max(each.get(SHARED_ERROR, 0.0) for each in glaciers),
         **({"travel_years": travels.pop()} if len(travels) == 1 else {}),
         **(MARKS if is_synthetic else {}),
     }

@@ -189,7 +189,7 @@ def test_each_grid_has_a_sheet_and_an_obsolete_one_is_set_aside(tmp_path):
     for key, east in {"shifted": 3, "west": 0, "east": 6000}.items():
         products = tmp_path / key / "products"
         products.mkdir(parents=True)
-        moved = stack.assign_coords(x=stack.x + east)
+        moved = stack.assign_coords(x=stack.x + east).assign_attrs(shared_error=1 + east / 6000)
         write_zarr(moved, products / "velocity.zarr")
         outline = gpd.GeoSeries([shapely.box(*moved.rio.transform_bounds(4326))], crs=4326)
         outline.to_file(products / "outline.geojson")
@@ -200,6 +200,7 @@ def test_each_grid_has_a_sheet_and_an_obsolete_one_is_set_aside(tmp_path):
     table = table.assign(verdict="", notes="", change="")
     write_atlas(table, Replaced(tmp_path))
     both, single = (xr.open_zarr(sheet / "velocity.zarr").v for sheet in list_sheets(tmp_path))
+    assert xr.open_zarr(list_sheets(tmp_path)[0] / "velocity.zarr").shared_error == 2
     assert int(both.count()) == 2 * int(single.count()) > 0
     page = (tmp_path / "atlas" / "index.html").read_text(encoding="utf-8")
     assert "../atlas.2/index.html#shifted" in page and "most vectors" in page
