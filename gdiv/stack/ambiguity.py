@@ -175,7 +175,11 @@ class Texture(NamedTuple):
 
 @dataclass(frozen=True)
 class Icefalls:
-    """Limits of a place whose texture does not match between seasons, unlike that around it."""
+    """Limits of a place whose texture does not match between seasons, unlike that around it.
+
+    Values without another origin were set by hand on synthetic icefalls, so that the development
+    stacks get few flags.
+    """
 
     windows: tuple[float, float] = (3.0, 32.0)  # sigmas of the place and of the ice around, pixels
     gap_windows: tuple[float, float] = (6.0, 32.0)  # the same for the support, which is smoother

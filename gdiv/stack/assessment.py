@@ -48,7 +48,10 @@ from gdiv.stack.variances import (
 
 @dataclass(frozen=True)
 class Folds:
-    """Size and limits of the check."""
+    """Size and limits of the check.
+
+    Values without another origin were set by hand on the development stacks.
+    """
 
     #: Number of folds; each search then keeps more than half of the pairs.
     count: int = 4
@@ -140,7 +143,11 @@ def _search_with(state: Solution, reach: Reach, kept: Mask) -> Image:
 
 @dataclass(frozen=True)
 class StillIce:
-    """Limits of ice that stays in place."""
+    """Limits of ice that stays in place.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     motion: float = 0.5  # below which ice counts as still, pixels in its pairs
     lasts: float = 0.2  # correlation in place of still ice; cloud and fresh snow have none
@@ -239,7 +246,11 @@ USABLE = 0.05
 
 @dataclass(frozen=True)
 class Flagging:
-    """Limits of the flags; scores are standard scores."""
+    """Limits of the flags; scores are standard scores.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     # Errors of the drift within which motion may be a stationary layer in misplaced scenes. All
     # pairs would support that, also those that were held out.

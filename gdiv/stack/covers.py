@@ -29,7 +29,11 @@ from gdiv.stack.scene_contrast import THINNING
 
 @dataclass(frozen=True)
 class Bare:
-    """Limits of a bare place and of a clear scene."""
+    """Limits of a bare place and of a clear scene.
+
+    Values without another origin were set by hand on the development stacks, and on synthetic snow
+    and shadows.
+    """
 
     quantile: float = 0.2  # of the brightness of a place; fewer scenes have it in shadow
     factor: float = 1.5  # of the brightness around that; snow has over two, shadow below a half
@@ -95,7 +99,11 @@ Levels = npt.NDArray[np.uint8]
 
 @dataclass(frozen=True)
 class Edges:
-    """A *step* is the range of the logarithm of the brightness in a window, without fine detail."""
+    """A *step* is the range of the logarithm of the brightness in a window, without fine detail.
+
+    Values without another origin were set by hand on the development stacks, and on synthetic snow
+    and shadows.
+    """
 
     window: int = 5  # side, pixels; it holds the half-shadow of a ridge
     weakest: float = 0.3  # step of an edge; bare ice has about 0.1, a snow line or a shadow 1
@@ -183,7 +191,11 @@ MAX_OFFSET = 0.7
 
 @dataclass(frozen=True)
 class Water:
-    """Appearance and size of a lake."""
+    """Appearance and size of a lake.
+
+    Values without another origin were set by hand on the development stacks, and on synthetic
+    lakes.
+    """
 
     #: Its relative detail. Debris is as dark, but has detail; shadow is as blank, but moves.
     blank: float = 0.5

@@ -21,7 +21,11 @@ from gdiv.stack.scene_contrast import Scenes
 
 @dataclass(frozen=True)
 class Drift:
-    """What counts as ground at rest."""
+    """What counts as ground at rest.
+
+    Values without another origin were set by hand on the development stacks, and on synthetic
+    creeping ground.
+    """
 
     #: Fewest cells of ground on which scenes are registered. Half as many must agree.
     min_ground: int = 100

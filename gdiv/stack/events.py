@@ -28,7 +28,10 @@ AROUND = 2 * WINDOW
 
 @dataclass(frozen=True)
 class Events:
-    """Limits of the search for events; scores are standard scores."""
+    """Limits of the search for events; scores are standard scores.
+
+    Values without another origin were set by hand on synthetic surges.
+    """
 
     #: Motion that is searched within a summer and over a year, pixels.
     reach: tuple[float, float] = (8.0, 30.0)

@@ -82,7 +82,11 @@ def _path_ends(following: Numbers) -> Numbers:
 
 @dataclass(frozen=True)
 class SlowEdges:
-    """Limits of an edge that stays near its place."""
+    """Limits of an edge that stays near its place.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     motion: float = 1.0  # pixels in the main interval; a faster edge soon leaves its place
     # Squared slopes of one sign minus those of the other, over their sum: three times as much. The

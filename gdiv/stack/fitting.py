@@ -65,7 +65,11 @@ class Settings:
 
 @dataclass(frozen=True)
 class Weighing:
-    """How much each pair and each lag class counts."""
+    """How much each pair and each lag class counts.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     #: Motion beyond which a pair is not used if there are shorter ones, pixels; paths bend, and
     #: cells deform.
@@ -248,7 +252,11 @@ class Scores:
 
 @dataclass(frozen=True)
 class Levels:
-    """Scores are standard scores, which chance spreads by one."""
+    """Scores are standard scores, which chance spreads by one.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     pair: tuple[float, float] = (-1.0, 5.0)  # range of one pair, so that none carries a motion
     apart: float = 1.0  # motion from which a velocity differs fully from its reverse, pixels

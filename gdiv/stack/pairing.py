@@ -36,7 +36,11 @@ ANNUAL = 2
 
 @dataclass(frozen=True)
 class Pairing:
-    """Rules by which scenes get their partners."""
+    """Rules by which scenes get their partners.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     weeks: float = 0.2  # preferred interval within a season, years: long, but under a similar sun
     skew: float = 0.25  # years beside a whole one, of half of the annual pairs in a crowd

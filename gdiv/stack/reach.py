@@ -52,7 +52,11 @@ FIRST_PAIRS, SECOND_PAIRS = 32, 96
 
 @dataclass(frozen=True)
 class Probes:
-    """Quick searches of coarse images for fast ice."""
+    """Quick searches of coarse images for fast ice.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     factor: int = 3  # between the pixels of successive probes
     min_side: int = 30  # of the coarsest image, pixels

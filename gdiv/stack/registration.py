@@ -28,7 +28,11 @@ SHIFTS = np.arange(-5.0, 6.0)
 
 @dataclass(frozen=True)
 class Placement:
-    """Expected errors of the scenes, and limits of their correction."""
+    """Expected errors of the scenes, and limits of their correction.
+
+    Values without another origin were set by hand on the development stacks, and on synthetic
+    parallax.
+    """
 
     #: Expected shift of a scene, pixels; Sentinel-2's before 2021.
     shift_spread: float = 0.5

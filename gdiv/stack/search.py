@@ -27,7 +27,8 @@ from gdiv.stack.scene_contrast import Scenes
 class Search:
     """Settings of the search; evidence and penalties are in standard scores.
 
-    They were set by eye on the dev stacks; the solver corrects a start that is off by a pixel.
+    They were set by hand on the development stacks; the solver corrects a start that is off by a
+    pixel.
     """
 
     step: float = 0.75  # between candidates, pixels; the peak of a correlation is twice as wide

@@ -63,7 +63,11 @@ PARTS = 4
 
 @dataclass(frozen=True)
 class Stepping:
-    """Limits of the Gauss-Newton steps."""
+    """Limits of the Gauss-Newton steps.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     #: Mean step at which the solver stops, pixels: a fraction of the error of a clear stack.
     tolerance: float = 0.03

@@ -181,7 +181,10 @@ FREE = (_by_kind(trend=0.5, year=0.1), _by_kind(trend=0.4, year=0.05), _by_kind(
 
 @dataclass(frozen=True)
 class Variation:
-    """Expected changes of the speed, and the false motions that imitate them."""
+    """Expected changes of the speed, and the false motions that imitate them.
+
+    Values without another origin were set by hand on synthetic glaciers and on the Rhone Glacier.
+    """
 
     #: Spread from which the choice begins and the largest one. On all ice, each step takes some
     #: rounds of the choice; the smaller scales take one, and continue it in the next step.

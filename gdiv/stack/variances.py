@@ -31,7 +31,11 @@ FACTORS = {
 
 @dataclass(frozen=True)
 class Scales:
-    """Scales of the terms, and of the errors that follow from the geometry."""
+    """Scales of the terms, and of the errors that follow from the geometry.
+
+    Values without another origin were set by hand on the development stacks and on synthetic
+    glaciers.
+    """
 
     #: Path of the ice through all scenes below which no pair separates the two layers, pixels.
     short_path: float = 2.5

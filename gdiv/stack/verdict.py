@@ -137,7 +137,10 @@ def withhold_motion(velocity: xr.Dataset, fill: bool = True) -> xr.Dataset:
 
 @dataclass(frozen=True)
 class Noted:
-    """Limits from which a note is given."""
+    """Limits from which a note is given.
+
+    Values without another origin were set by hand as round numbers; they change no map.
+    """
 
     #: Part of the ice near a given largest speed from which the limit may be too low.
     near_limit: float = 0.005

@@ -22,7 +22,10 @@ MONTHS = 12
 
 @dataclass(frozen=True)
 class Monthly:
-    """Limits of the search and of the fit; speeds are relative unless they have a unit."""
+    """Limits of the search and of the fit; speeds are relative unless they have a unit.
+
+    Values without another origin were set by hand on synthetic glaciers.
+    """
 
     shortest: float = 2.0  # motion of a pair from which the two layers are apart, pixels
     longest: float = 20.0  # up to which it is searched, pixels
@@ -146,7 +149,10 @@ def describe_months(blocks: list[Series | None]) -> dict[str, Any]:
 
 @dataclass(frozen=True)
 class Spurts:
-    """Limits of a *spurt*: the last pairs of a season show another speed than its first ones."""
+    """Limits of a *spurt*: the last pairs of a season show another speed than its first ones.
+
+    Values without another origin were set by hand on synthetic glaciers and on the Muldrow Glacier.
+    """
 
     part: float = 0.4  # of the season at either end, within which a pair must lie
     # Motion of a pair, pixels. Less mixes the two layers; with more, the speeds that are tried lie
