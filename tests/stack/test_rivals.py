@@ -137,7 +137,7 @@ def test_without_ground_the_error_covers_misplaced_seasons():
     # All pixels share that error, so their mean keeps it, also in a single year.
     for each in (velocity, gdiv.annual_velocity(velocity)):
         mean = each.gdiv.area_means().iloc[0]
-        assert mean.vy_error >= velocity.attrs["shared_error"] > 5
+        assert mean.vy_error + 1e-5 >= velocity.attrs["shared_error"] > 5  # maps are float32
         assert 10 < abs(mean.vy) < 2.5 * mean.vy_error
 
 

@@ -20,9 +20,9 @@ from gdiv.stack.verdict import give_verdict
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::UserWarning")]
 
 
-def mostly_cloud():
+def mostly_cloud(width):
     """A long glacier that shows its texture only at its head."""
-    cube = make_cube(standing=0.3, width=560, masked=False)
+    cube = make_cube(standing=0.3, width=width, masked=False)
     noise = 0.4 * 1.1 ** np.random.default_rng(0).normal(size=cube.reflectance.shape)
     hidden = cube.glacier & (cube.x > cube.x[30])
     return cube.assign(reflectance=cube.reflectance.where(~hidden, noise))
@@ -42,9 +42,16 @@ def test_no_result_leaves_no_trusted_vector(tmp_path, monkeypatch, is_stored, fi
 
 
 def test_a_little_confirmed_ice_is_withheld_with_the_rest():
-    velocity = gdiv.velocity_from_stack(mostly_cloud())
+    velocity = gdiv.velocity_from_stack(mostly_cloud(1120))
     assert float(velocity.vx[40:56, 8:20].mean()) == pytest.approx(40, abs=4)
     assert velocity.verdict and (velocity["flags"] != 0).all()
+
+
+def test_a_twentieth_of_confirmed_ice_is_a_result():
+    velocity = gdiv.velocity_from_stack(mostly_cloud(560))
+    trusted = is_trusted(velocity["flags"])
+    assert not velocity.verdict and not trusted[:, 60:].any()
+    assert float(velocity.vx.where(trusted)[40:56].mean()) == pytest.approx(40, abs=4)
 
 
 def test_still_ice_is_a_result_with_a_limit_of_its_speed(tmp_path):
