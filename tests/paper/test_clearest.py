@@ -42,6 +42,8 @@ def test_each_fault_is_reported_as_a_reason(twin):
     reasons = " | ".join(table.reason[table.verdict == "drop"])
     for word in ("snow on", "is clear", "duplicate of", "asset nir is missing", "no partner"):
         assert word in reasons
+    causes = set(table.cause[table.verdict == "drop"])
+    assert causes >= {"snow", "cloud", "duplicate", "no image", "no partner"}
     assert (table.verdict == "use").sum() == 10
     assert (table[table.verdict == "use"].reason == "clear").all()
 
@@ -79,6 +81,7 @@ def test_any_number_of_damaged_local_files_cost_only_their_scenes(
         table = judge(items, twin["source"], glacier, twin).set_index("id")
     assert table.reason[names].str.startswith("could not be read").all()
     assert (table.verdict == "use").sum() == twin_cube.sizes["scene"] - len(names)
+    assert set(table.cause[names]) == {"unreadable"}
 
 
 @pytest.mark.slow

@@ -265,13 +265,13 @@ def test_a_file_of_the_user_is_no_draft(done):
 @pytest.mark.slow
 @pytest.mark.push
 def test_scenes_that_a_service_failed_to_give_are_tried_again(tiny, monkeypatch):
-    code = "table('').assign(reason=(study.folder.parent / 'reason').read_text())"
+    code = "table('').assign(cause=(study.folder.parent / 'cause').read_text())"
     tiny.edit("01", 'table(f"area {study.outline().area.sum():.0f}")', code)
-    (tiny.root / "reason").write_text("could not be read (HTTP 404)")
+    (tiny.root / "cause").write_text("unreadable")
     tiny.run()
     assert tiny.run() == [], "a local file would fail again"
     monkeypatch.setattr("gdiv.study.run._Step._is_remote", True)
-    (tiny.root / "reason").write_text("clear")
+    (tiny.root / "cause").write_text("cloud")
     assert tiny.run()[:2] == ["01", "02"]
     assert tiny.run() == []
 
