@@ -86,9 +86,11 @@ def score_tongue(seed: int) -> dict[str, Any]:
     tongue, velocity, true = solve_tongue(seed)
     ice, trusted = is_ice(velocity), gdiv.is_trusted(velocity["flags"])
     samples = compare_with_truth(velocity, true)
+    squares = (samples.errors**2).sum(0)
+    squares = np.where(np.isnan(squares), samples.speeds**2, squares)  # a gap counts as no motion
     row = {
         "kind": "outlet" if tongue.speed > 20 else "icefall" if tongue.icefall else "plain",
-        "relative RMSE": np.sqrt(np.nansum(samples.errors**2) / np.sum(samples.speeds**2)),
+        "relative RMSE": np.sqrt(squares.sum() / np.sum(samples.speeds**2)),
         "bias": np.nanmean(velocity.v.values[ice]) / np.hypot(*true)[ice].mean() - 1,
     }
     scores = score(samples)

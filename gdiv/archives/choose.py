@@ -268,9 +268,9 @@ def _place(stored: GeoBox | None, grid: GeoBox) -> tuple[str, str, str]:
     reason = describe_too_coarse(size, grid)
     if size < FINEST * grid.affine.a:
         reason = f"its pixels of {size:g} m are too fine for the grid of {grid.affine.a:g} m"
-    return (
-        ("", "other pixel size", reason) if reason else (describe_difference(stored, grid), "", "")
-    )
+    if reason:
+        return "", "other pixel size", reason
+    return describe_difference(stored, grid), "", ""
 
 
 def _join_pass(tiles: pd.DataFrame, box: shapely.Geometry) -> Iterator[tuple[Any, str, str]]:

@@ -224,8 +224,9 @@ class Drop(NamedTuple):
 
 def drop_scenes(scenes: pd.DataFrame, drops: Mapping[Any, Drop]) -> None:
     """Enter the verdict on some rows into a table of scenes."""
-    for row, drop in drops.items():
-        scenes.loc[row, ["verdict", *Drop._fields]] = ["drop", *drop]
+    if drops:
+        verdicts = [["drop", *drop] for drop in drops.values()]
+        scenes.loc[list(drops), ["verdict", *Drop._fields]] = verdicts
 
 
 def describe_items(

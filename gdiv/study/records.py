@@ -122,7 +122,8 @@ class ResultFolder:
 
     def find_fault(self, name: str) -> str:
         """Say why a result is not fresh, and which notebook is the first to repeat."""
-        return self.find_faults([name])[name]
+        # A `Fault` in an exception could not be unpickled in another process.
+        return str(self.find_faults([name])[name])
 
     def find_faults(self, names: Iterable[str]) -> dict[str, str]:
         """Apply the rule to some results; each result and each input is hashed once."""

@@ -51,9 +51,10 @@ def test_the_spline_is_that_of_scipy(known):
     np.testing.assert_allclose(correlation.spline_matrix(known, 73), expected, atol=1e-6)
 
 
-def test_the_sums_along_a_row_are_those_of_dynamic_programming():
-    cost = np.random.default_rng(0).uniform(0, 9, (5, 4, 4)).astype(np.float32)
-    places = np.indices((4, 4)).reshape(2, -1)
+@pytest.mark.parametrize("side", [4, 19])  # one tile of registers, and several
+def test_the_sums_along_a_row_are_those_of_dynamic_programming(side):
+    cost = np.random.default_rng(0).uniform(0, 9, (5, side, side)).astype(np.float32)
+    places = np.indices((side, side)).reshape(2, -1)
     penalty = np.minimum(1.5 * np.abs(places[:, None] - places[..., None]).sum(0), 4)
 
     def along(costs):
